@@ -838,8 +838,10 @@ CREATE FUNCTION billing.outbox_renumber_undo() RETURNS trigger
 CREATE PROCEDURE billing.outbox_report_transaction()
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_require_rows() RETURNS void
+    LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_require_standby() RETURNS boolean
-    LANGUAGE plpgsql
+    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_resend(p_destination text, p_lanes jsonb, p_user text, p_reason text) RETURNS TABLE(aggregate bigint, head bigint)
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1183,6 +1185,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_save_each(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[], bigint[])', '', 'EXECUTE', ''),
     ('function', 'outbox_save_usual(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[])', '', 'EXECUTE', ''),
     ('function', 'outbox_route_state(text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_require_rows()', '', 'EXECUTE', ''),
     ('function', 'outbox_route_search(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_add(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_remove(text, text)', '', 'EXECUTE', ''),
@@ -1374,7 +1377,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_report_transaction()', 'producer,consumer', 'EXECUTE', ''),
-    ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', '')),
+    ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
+    ('sequence', 'outbox_wal_record', 'producer,relay,consumer,operator,reader', 'UPDATE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'outbox_migration' WHERE n.nspname = 'billing'),
@@ -2878,6 +2882,12 @@ ALTER TABLE billing.outbox_upkeep ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTI
     NO MAXVALUE
     CACHE 1
 );
+CREATE SEQUENCE billing.outbox_wal_record
+    START WITH 0
+    INCREMENT BY 1
+    MINVALUE 0
+    NO MAXVALUE
+    CACHE 1;
 CREATE VIEW billing.producer_outbox AS
  SELECT m.tenant_id,
     m.aggregate_type,

@@ -287,7 +287,8 @@ CREATE FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, 
 CREATE FUNCTION core.event_flush_mark(p_sequence bigint, p_stored_at timestamp with time zone) RETURNS bigint
     LANGUAGE sql STABLE;
 CREATE FUNCTION core.event_log_flush() RETURNS void
-    LANGUAGE plpgsql;
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.event_log_is_flushed() RETURNS boolean
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -759,7 +760,7 @@ CREATE FUNCTION core.require_dead_letter_event() RETURNS trigger
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION core.require_standby() RETURNS boolean
-    LANGUAGE plpgsql
+    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.resolve_erased_letter() RETURNS trigger
     LANGUAGE plpgsql
@@ -1132,6 +1133,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'lock_pattern()', 'writer,colony', 'EXECUTE', ''),
     ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', ''),
     ('function', 'tenant_audit_write(text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('sequence', 'event_log_wal_record', 'reader,writer,operator,colony', 'UPDATE', ''),
     ('function', 'watcher_answers(integer[], text[], text[], text[], bigint[])', 'reader,writer,operator', 'EXECUTE', ''),
     ('sequence', 'event_log_flushed', '', 'USAGE', ''),
     ('function', 'event_flush_mark(bigint, timestamptz)', '', 'EXECUTE', ''),
@@ -1479,6 +1481,12 @@ ALTER SEQUENCE core.event_log_sequence_number_seq OWNED BY core.event_log.sequen
 CREATE TABLE core.event_log_turn (
 );
 COMMENT ON TABLE core.event_log_turn IS 'Empty: its lock is the turn to insert into core.event_log.';
+CREATE SEQUENCE core.event_log_wal_record
+    START WITH 0
+    INCREMENT BY 1
+    MINVALUE 0
+    NO MAXVALUE
+    CACHE 1;
 CREATE TABLE core.event_type_version (
     tipo character varying(255) NOT NULL,
     versao character varying(20) NOT NULL,

@@ -11,6 +11,7 @@
 enum { VERSION_PARTS = 3 };
 
 trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, trilha_text checksum, trilha_error *err) {
+  m->has_rows = true;
   for (int i = 0; i < m->count; i++) {
     if (!trilha_text_is(name, m->known[i].name)) continue;
     if (!trilha_text_is(checksum, m->known[i].sha256))
@@ -45,8 +46,17 @@ static bool is_later_than_this_release(const unsigned long version[VERSION_PARTS
   return false;
 }
 
+/* outbox_require_rows raises the same for an enqueue on PostgreSQL. */
+static trilha_status refuse_without_rows(bool outbox, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ALTERED",
+                          "the %s has its tables but not the rows that its installation wrote, as in a schema-only "
+                          "copy: copy the data too, or leave Trilha's objects out of the copy and run `trilha %s`",
+                          outbox ? "outbox" : "log", outbox ? "outbox install" : "init");
+}
+
 trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) {
   static const char mark[] = "_needs_";
+  if (!m->has_rows) return refuse_without_rows(m->outbox, err);
   if (m->newer[0] == '\0') return TRILHA_OK;
   const char *code = m->outbox ? "OUTBOX_NEWER" : "STORE_NEWER", *what = m->outbox ? "outbox" : "log";
   const char *found = strstr(m->newer, mark);
@@ -62,15 +72,17 @@ trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha
                           needed[0], needed[1], needed[2]);
 }
 
-static trilha_status keep_mark(void *mark, const trilha_sql_needed_release_row *row, trilha_error *err) {
-  snprintf(mark, TRILHA_MIGRATION_NAME_SIZE, "%.*s", (int)row->migration.size, row->migration.data);
+static trilha_status keep_mark(void *user, const trilha_sql_needed_release_row *row, trilha_error *err) {
+  trilha_migrations *m = user;
+  m->has_rows = true;
+  snprintf(m->newer, sizeof m->newer, "%.*s", (int)row->migration.size, row->migration.data);
   return TRILHA_OK;
 }
 
 /* A mark is the last migration of its release, so the newest one says which releases may use the outbox. */
 static trilha_status read_version(trilha_outbox_store *store, trilha_error *err) {
   trilha_migrations m = {.outbox = true};
-  const trilha_statement_call call = trilha_sql_needed_release(keep_mark, m.newer);
+  const trilha_statement_call call = trilha_sql_needed_release(keep_mark, &m);
   atomic_store(&store->version, TRILHA_OUTBOX_UNKNOWN); /* on PostgreSQL the statement would otherwise check again */
   trilha_status status = store->op->statements->on_outbox(store, &call, err);
   if (status == TRILHA_OK) status = trilha_migrations_check_release(&m, err);

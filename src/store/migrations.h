@@ -19,6 +19,7 @@ typedef struct trilha_migrations {
   int count;
   bool *applied; /* `count` flags, all false */
   bool outbox;   /* the migrations of an outbox, not of the log */
+  bool has_rows;
   /* The last migration that this release does not know. If it is not empty, a later release has upgraded the database,
    * and this one must leave its schema and privileges alone. */
   char newer[TRILHA_MIGRATION_NAME_SIZE];
@@ -28,8 +29,8 @@ typedef struct trilha_migrations {
  * (MIGRATION_CHANGED) if the checksum is not this release's. */
 trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, trilha_text checksum,
                                     trilha_error *err) TRILHA_MUST_USE;
-/* Call it after the last row. Returns UNSUPPORTED (STORE_NEWER or OUTBOX_NEWER) if the database needs a later release.
- */
+/* Call it after the last row. Returns UNSUPPORTED (STORE_NEWER or OUTBOX_NEWER) if the database needs a later release,
+ * and CORRUPT (STORE_ALTERED) if there was no row: the table is created together with its first one. */
 trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
 /* The same for whoever uses an outbox and does not install it; it reads once for each handle. An outbox that is missing
  * or outdated, or whose migrations the role may not read, passes: the next statement reports what is wrong. */

@@ -5,6 +5,7 @@ import json
 
 from cluster import APPEND, ENQUEUE, ROOT, SHOP, Cluster, server
 from support import postgres, tap, wait_until
+from support.stores import parsed
 
 ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
 WAL_RECORD = (ROOT / "sql/postgres/queries/session.sql").read_text().split("-- name: wal_record\n")[1].split("-- name:")[0]
@@ -180,6 +181,35 @@ def test_a_slot_decodes_no_message_and_no_large_object_is_created():
                 c.sql(None, statement)
         assert sum(data.startswith("table core.event_log:") for data in changes) == 4, changes
         assert not [data for data in changes if data.startswith("message:")], changes
+
+
+def test_a_schema_only_copy_is_named_and_takes_no_message_until_it_has_the_data():
+    with Cluster() as c:
+        c.install()
+        c.create_database("copy", "owner")
+
+        def load(*options):
+            c.server.client("psql", "-Xq", "-v", "ON_ERROR_STOP=1", c.url(None, "copy"), stdin=c.server.client("pg_dump", *options, c.url(None)))
+        load("--schema-only")
+        for words in (("init",), ("init", "--dry-run"), ("events", "replay"), ("outbox", "install", *SHOP), ("outbox", "route", "*", "bus", *SHOP)):
+            outcome = c.run(*words, TRILHA_STORE=c.url("owner", "copy"))
+            assert outcome.status != 0 and "schema-only copy" in " ".join(outcome.err.split()), (words, outcome)
+        found = [row for row in parsed(c.run("doctor", "--json", *SHOP, TRILHA_STORE=c.url("owner", "copy")).out) if row["level"] == "problem"]
+        assert len(found) == 2 and all("schema-only copy" in json.dumps(row) and "install" not in row["fix"] for row in found), found
+
+        c.sql("owner", "BEGIN; SELECT shop.outbox_route_add('*', 'bus')", "copy")
+        for statement in (ENQUEUE, ENQUEUE.replace("enqueue(", "enqueue_delayed(").replace("uuid())", "uuid(), now())")):
+            try:
+                c.sql("owner", "SAVEPOINT s; " + statement, "copy")
+                raise AssertionError(statement)
+            except postgres.Error as error:
+                assert "schema-only copy" in str(error), error
+            c.sql("owner", "ROLLBACK TO s", "copy")
+        c.sql("owner", "ROLLBACK", "copy")
+
+        c.trilha("owner", "outbox", "route", "*", "bus", *SHOP)
+        load("--data-only", "--disable-triggers")
+        c.sql("owner", ENQUEUE, "copy")
 
 
 def test_sessions_do_not_queue_for_their_wal_records():

@@ -576,6 +576,19 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_require_rows 4210230e70b7a12f2c86bcfc213e2f2677e9d0eb9af1a4180c24b192bf9a879d
+
+-- Raises in a schema-only copy, which lacks the outbox's id and the record of its migrations. Its outbox_routing stays
+-- empty, so every enqueue there looks for a route the slow way and comes here. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_require_rows() RETURNS void LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_state) THEN RETURN; END IF;
+    RAISE EXCEPTION 'the outbox has its tables but not the rows that its installation wrote, as in a schema-only copy: '
+        'copy the data too, or leave Trilha''s objects out of the copy and run `trilha outbox install`'
+        USING ERRCODE = 'TL081';
+END
+$$;
+
 -- source: outbox/outbox_require_standby d89060b4474dfefd76849834e311bf9c0a1583ec8e249fa67f81b57c92b0d02c
 
 -- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
@@ -594,6 +607,120 @@ BEGIN
         PERFORM setval('{{p}}outbox_wal_record', 0);
     END IF;
     RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_route_search eb5ae523835c098ba1de9e2731cacdc30c5a4ae9d19b5dd11527016448c67b36
+
+-- Where a type goes by its patterns, or why it is refused. Called inside functions that have set their search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_search(message_type text) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    targets bigint;
+    elsewhere text;
+BEGIN
+    PERFORM {{p}}outbox_require_rows();
+    SELECT h.holder
+    INTO elsewhere
+    FROM {{p}}outbox_path h
+    WHERE NOT h.importing
+        AND (h.type_pattern = message_type
+            OR (right(h.type_pattern, 1) = '*' AND starts_with(message_type, left(h.type_pattern, -1))))
+    LIMIT 1;
+    IF elsewhere IS NOT NULL THEN
+        RAISE EXCEPTION '% still delivers this message_type: stop it, then `trilha outbox take`', elsewhere
+            USING ERRCODE = 'TL015';
+    END IF;
+    SELECT bit_or(1::bigint << r.destination)
+    INTO targets
+    FROM {{p}}outbox_route r
+    WHERE r.type_pattern = message_type
+        OR (right(r.type_pattern, 1) = '*' AND starts_with(message_type, left(r.type_pattern, -1)));
+    IF targets IS NULL THEN
+        RAISE EXCEPTION 'no route takes the type %: add one with outbox_route_add or trilha outbox route', message_type
+            USING ERRCODE = 'TL002';
+    END IF;
+    RETURN targets;
+END
+$$;
+
+-- source: outbox/outbox_route_state 6603b09da2bd0b14eb4efdc4175782b701e855f43d94943d108d9d3a3102cee8
+
+-- 'Installed' if a route takes the type to the destination, and 'Removed' if one has done so before. Otherwise it
+-- raises. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_state(p_type text, p_destination text) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    is_installed constant boolean := (
+        SELECT bool_or(s.installed)
+        FROM {{p}}outbox_route_states() s
+        WHERE s.destination = p_destination COLLATE "C"
+            AND {{p}}outbox_pattern_takes(s.type_pattern, p_type COLLATE "C"));
+BEGIN
+    IF is_installed IS NULL THEN
+        PERFORM {{p}}outbox_require_rows();
+        RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002';
+    END IF;
+    RETURN CASE WHEN is_installed THEN 'Installed' ELSE 'Removed' END;
+END
+$$;
+
+-- source: outbox/outbox_routing_renew 6353bc26395737daaa5ffa3d6a73a0aba92a873a7bebb7db7380b9339e86c215
+
+-- Changes take turns until their commit, and each sees those before it; one with an older snapshot fails, as it must,
+-- at the row that all of them change. Producers wait for nobody here. Cost: the patterns, times those among them that
+-- end in *.
+CREATE OR REPLACE FUNCTION {{p}}outbox_routing_renew() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state) THEN RETURN NULL; END IF; -- see outbox_require_rows
+    LOCK TABLE {{p}}outbox_routing IN SHARE ROW EXCLUSIVE MODE;
+    UPDATE {{p}}outbox_routing r SET destinations = r.destinations WHERE r.lowest = '';
+    WITH pattern AS MATERIALIZED ( -- a path is a route to NULL
+        SELECT (right(x.type_pattern, 1) = '*') AS is_open,
+            CASE WHEN right(x.type_pattern, 1) = '*' THEN left(x.type_pattern, -1) ELSE x.type_pattern END AS beginning,
+            x.destination
+        FROM (
+            SELECT r.type_pattern, r.destination
+            FROM {{p}}outbox_route r
+            UNION ALL
+            SELECT h.type_pattern, NULL
+            FROM {{p}}outbox_path h) x
+    ), border AS MATERIALIZED (
+        SELECT '' AS lowest
+        UNION
+        SELECT p.beginning
+        FROM pattern p
+        UNION
+        SELECT CASE WHEN p.is_open THEN {{p}}outbox_text_behind(p.beginning) ELSE p.beginning || chr(1) END
+        FROM pattern p
+    ), fresh AS MATERIALIZED (
+        SELECT b.lowest,
+            CASE WHEN bool_and(m.destination IS NOT NULL) THEN bit_or(1::bigint << m.destination) END AS destinations
+        FROM border b
+        LEFT JOIN (
+            SELECT e.lowest, p.destination
+            FROM border e
+            JOIN pattern p ON p.beginning = e.lowest
+            WHERE NOT p.is_open
+            UNION ALL
+            SELECT e.lowest, p.destination
+            FROM border e
+            JOIN pattern p ON starts_with(e.lowest, p.beginning)
+            WHERE p.is_open) m
+            ON m.lowest = b.lowest
+        WHERE b.lowest IS NOT NULL
+        GROUP BY b.lowest
+    ), gone AS (
+        DELETE FROM {{p}}outbox_routing r
+        WHERE NOT EXISTS (SELECT FROM fresh f WHERE f.lowest = r.lowest)
+    )
+    INSERT INTO {{p}}outbox_routing AS r (lowest, destinations)
+    SELECT f.lowest, f.destinations
+    FROM fresh f
+    ON CONFLICT (lowest) DO UPDATE
+    SET destinations = EXCLUDED.destinations
+    WHERE r.destinations IS DISTINCT FROM EXCLUDED.destinations;
+    RETURN NULL;
 END
 $$;
 

@@ -437,11 +437,10 @@ SELECT f.destination, f.only_tenant, f.probe_at, f.retry_at FROM {{p}}outbox_out
 -- name: needed_release
 -- statement: reads
 -- row: migration text
--- No locks. Index: outbox_migration_pkey.
-SELECT m.name::text
+-- The newest mark, or '' if there is none. No row: the table is empty. No locks. Reads the table, which is small.
+SELECT CASE WHEN pg_catalog.strpos(m.name, '_needs_') > 0 THEN m.name::text ELSE '' END
 FROM {{p}}outbox_migration m
-WHERE pg_catalog.strpos(m.name, '_needs_') > 0
-ORDER BY m.name DESC
+ORDER BY pg_catalog.strpos(m.name, '_needs_') > 0 DESC, m.name DESC
 LIMIT 1;
 
 -- name: aggregate_id

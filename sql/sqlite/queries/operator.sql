@@ -511,11 +511,10 @@ LEFT JOIN {{p}}outbox_failing_tenant f ON f.destination = u.destination
 GROUP BY u.name;
 
 -- name: needed_release
--- No locks. Index: the primary key.
-SELECT m.name
+-- The newest mark, or '' if there is none. No row: the table is empty. No locks. Reads the table, which is small.
+SELECT CASE WHEN instr(m.name, '_needs_') > 0 THEN m.name ELSE '' END
 FROM {{p}}outbox_migration m
-WHERE instr(m.name, '_needs_') > 0
-ORDER BY m.name DESC
+ORDER BY instr(m.name, '_needs_') > 0 DESC, m.name DESC
 LIMIT 1;
 
 -- name: aggregate_id

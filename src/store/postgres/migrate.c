@@ -145,7 +145,6 @@ static trilha_status inspect(trilha_pg_upgrade *m, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *book = NULL;
   status = ask(m, trilha_sql_postgres_migration_list, NULL, &book, err);
   if (status != TRILHA_OK) return status;
-  if (PQntuples(book) == 0 && state.has_log) return adopt(m, err);
   return trilha_pg_install_compare(book, &m->found, err);
 }
 

@@ -327,12 +327,24 @@ BEGIN
 END
 $$;
 
+-- Raises in a schema-only copy, which lacks the outbox's id and the record of its migrations. Its outbox_routing stays
+-- empty, so every enqueue there looks for a route the slow way and comes here. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_require_rows() RETURNS void LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_state) THEN RETURN; END IF;
+    RAISE EXCEPTION 'the outbox has its tables but not the rows that its installation wrote, as in a schema-only copy: '
+        'copy the data too, or leave Trilha''s objects out of the copy and run `trilha outbox install`'
+        USING ERRCODE = 'TL081';
+END
+$$;
+
 -- Where a type goes by its patterns, or why it is refused. Called inside functions that have set their search path.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_search(message_type text) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     targets bigint;
     elsewhere text;
 BEGIN
+    PERFORM {{p}}outbox_require_rows();
     SELECT h.holder
     INTO elsewhere
     FROM {{p}}outbox_path h
@@ -368,7 +380,10 @@ DECLARE
         WHERE s.destination = p_destination COLLATE "C"
             AND {{p}}outbox_pattern_takes(s.type_pattern, p_type COLLATE "C"));
 BEGIN
-    IF is_installed IS NULL THEN RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002'; END IF;
+    IF is_installed IS NULL THEN
+        PERFORM {{p}}outbox_require_rows();
+        RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002';
+    END IF;
     RETURN CASE WHEN is_installed THEN 'Installed' ELSE 'Removed' END;
 END
 $$;
@@ -403,6 +418,7 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_routing_renew() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state) THEN RETURN NULL; END IF; -- see outbox_require_rows
     LOCK TABLE {{p}}outbox_routing IN SHARE ROW EXCLUSIVE MODE;
     UPDATE {{p}}outbox_routing r SET destinations = r.destinations WHERE r.lowest = '';
     WITH pattern AS MATERIALIZED ( -- a path is a route to NULL
