@@ -34,6 +34,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'crashes' : ['Crash'],
     'crash-loops' : ['CrashLoop'],
     'servers' : ['Server'],
+    'failovers' : ['Failover'],
     'payloads' : ['Payload', 'PayloadName'],
     'testing' : ['TestSupport', 'DeletedDatabase', 'InMemory'],
     'guides' : ['Guide', 'AdoptionPage', 'DataSource', 'Ado'],

@@ -91,6 +91,8 @@ if get_option('tests')
   endif
   test('node-failover', python, args : [files('../../tests/failover/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
     suite : ['node', 'processes'], timeout : 300)
+  test('node-failover-queued', python, args : [files('../../tests/failover/test_queued.py'), exe_trilha, node_addon], protocol : 'tap',
+    suite : ['node', 'processes'], timeout : 300)
   test('node-archive', python, args : [files('../../tests/log/archive/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
     env : ['TRILHA_TEST_STORE=sqlite'], suite : ['node', 'processes'], timeout : 600)
 endif

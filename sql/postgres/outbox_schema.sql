@@ -33,6 +33,9 @@ CREATE FUNCTION billing.inbox_accept_runs(p_tenant text, p_consumer text, p_mess
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
+CREATE FUNCTION billing.inbox_check_source(p_tenant text, p_consumer text, p_message uuid, p_source text) RETURNS uuid
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.inbox_conflicts(p_tenant text, p_consumer text, p_message uuid, p_limit bigint, p_below bigint DEFAULT '9223372036854775807'::bigint) RETURNS TABLE(tenant_id text, consumer text, message_id uuid, accepted_sha256 text, accepted_at timestamp with time zone, received_sha256 text, received_at timestamp with time zone, place bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -429,6 +432,9 @@ CREATE FUNCTION billing.outbox_fetch_state(p_destination smallint, p_aggregates 
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_find_delivery(p_outbox bigint, p_destination text, p_message uuid, OUT is_lost boolean, OUT previous uuid) RETURNS record
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_find_ids(p_kind text, p_low uuid, p_high uuid, p_tail text, p_limit bigint, p_tenants jsonb) RETURNS SETOF uuid
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1069,6 +1075,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_accept_ordered(text, text, uuid, text, text, text, bigint, bigint)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_accept_all(text, text, uuid[], text[])', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_accept_runs(text, text, uuid[], text[], text[], text[], bigint[], bigint[], bigint[])', 'consumer', 'EXECUTE', ''),
+    ('function', 'inbox_check_source(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),
+    ('function', 'outbox_find_delivery(bigint, text, uuid)', 'producer,relay,consumer', 'EXECUTE', ''),
     ('function', 'inbox_lacks(text[], text, uuid[])', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_lock_pattern()', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_take(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),

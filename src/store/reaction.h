@@ -19,10 +19,11 @@ typedef struct trilha_reaction_operations {
   /* Connects where needed, opens a durable transaction in the scope and asks the inbox in it, for messages of one
    * tenant and consumer. Of several the outcome is NEW when all are; any other says only that one is not, and the
    * transaction must be aborted. Nothing in it waits beyond the deadline. On failure no transaction is open, and
-   * nothing of the scope is left. */
+   * nothing of the scope is left. With the `source` of a relay, it returns UNAVAILABLE (SERVER_CHANGED) if a failover
+   * has made the delivery void. */
   trilha_status (*begin)(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
-                         const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
-                         trilha_error *err);
+                         trilha_text source, const trilha_scope *scope, trilha_deadline deadline,
+                         trilha_inbox_outcome *ret_outcome, trilha_error *err);
   trilha_status (*finish)(trilha_reaction_store *store, const trilha_inbox_message *message, trilha_text result,
                           trilha_error *err);
   /* Exactly one of commit and abort ends what begin opened, and leaves nothing of it to the next message.

@@ -162,5 +162,23 @@ def test_neither_does_one_that_also_stores_a_failure():
     assert effects_after_losing_them(2) == [("lost",)]
 
 
+def test_a_reaction_commits_no_effect_of_a_message_that_was_lost_while_it_waited():
+    pair = Pair()
+    store = CLEANUP.enter_context(PostgresStore(pair.both()))
+    for words in (("install",), ("route", "*", "reaction")):
+        assert store.run("outbox", *words, "-S", "billing").status == 0
+    pair.sql("SET LOCAL synchronous_commit = remote_apply; CREATE TABLE effect (key text PRIMARY KEY)")
+    pair.cut_standby()
+    pair.sql(";".join(ENQUEUE.format(kind="pedido.criado", key=key) for key in ("slow", *"abcde")))
+    assert Application(SERVICE, "react", pair.both()).answer() == "sleeping"
+    assert int(pair.sql("SELECT count(*) FROM billing.outbox_lane WHERE state = 'L'")[0][0]) > 1
+    pair.do("promote", "b")
+    pair.do("kill", "a")
+    pair.primary = "b"
+    pair.sql(ENQUEUE.format(kind="pedido.criado", key="later"))
+    wait_until(lambda: not pair.sql("SELECT FROM billing.outbox_lane"), "the later message is settled")
+    assert pair.sql("SELECT key FROM effect") == [("later",)]
+
+
 with CLEANUP:
     tap.run(globals())

@@ -194,7 +194,7 @@ def test_a_schema_only_copy_is_named_and_takes_no_message_until_it_has_the_data(
         for words in (("init",), ("init", "--dry-run"), ("events", "replay"), ("outbox", "install", *SHOP), ("outbox", "route", "*", "bus", *SHOP)):
             outcome = c.run(*words, TRILHA_STORE=c.url("owner", "copy"))
             assert outcome.status != 0 and "schema-only copy" in " ".join(outcome.err.split()), (words, outcome)
-        found = [row for row in parsed(c.run("doctor", "--json", *SHOP, TRILHA_STORE=c.url("owner", "copy")).out) if row["level"] == "problem"]
+        found = [row for row in parsed(c.run("doctor", "--json", TRILHA_STORE=c.url("owner", "copy")).out) if row["level"] == "problem"]
         assert len(found) == 2 and all("schema-only copy" in json.dumps(row) and "install" not in row["fix"] for row in found), found
 
         c.sql("owner", "BEGIN; SELECT shop.outbox_route_add('*', 'bus')", "copy")

@@ -25,7 +25,7 @@ NEEDS = (
     Need("python-packages", "tools/install-deps test && tools/install-tools python", 25,
          "tests/standards/ archive-bucket archive-reads-* cli_generators cli_typescript serve?schemathesis"),
     Need("orms", "tools/install-tools orm", 35,
-         "tests/orm/ tests/nest-new/ tests/node-hosts/ release-manual-nestjs-* node-failover kafka-sending grown-*nestjs"),
+         "tests/orm/ tests/nest-new/ tests/node-hosts/ release-manual-nestjs-* node-failover* kafka-sending grown-*nestjs"),
     Need("nest-generator", "tools/install-tools nest-new", 25, "tests/nest-new/ release-manual-nestjs-guide-*"),
     Need("node-hosts", "tools/install-tools node-hosts", 45, "tests/node-hosts/"),
     Need("mounted-hosts", "tools/install-tools mounted", 15, "mounted-express-* mounted-fastify-*"),

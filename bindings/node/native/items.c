@@ -20,6 +20,7 @@ enum {
   FAILED_BEFORE,
   ELSEWHERE,
   ENQUEUED_AT_MS,
+  SOURCE,
   ARGUMENTS
 };
 
@@ -93,6 +94,8 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
     values[DEPTH] = node_number_value(env, item->depth);
     if (item->failed_before) napi_get_boolean(env, true, &values[FAILED_BEFORE]);
     if (item->elsewhere != NULL) values[ELSEWHERE] = node_text_value(env, trilha_text_of(item->elsewhere));
+    const char *source = trilha_async_item_source(item);
+    if (source != NULL) values[SOURCE] = node_text_value(env, trilha_text_of(source));
     if (item->traceparent != NULL) values[TRACEPARENT] = node_text_value(env, trilha_text_of(item->traceparent));
     if (item->traceparent != NULL && item->envelope != NULL && item->envelope->enqueued_at_us != 0)
       values[ENQUEUED_AT_MS] = node_number_value(env, (double)item->envelope->enqueued_at_us / 1000);

@@ -87,6 +87,12 @@ TRILHA_API void trilha_async_end_reservation(trilha_async *async, int64_t id, co
  * `is_confirmed`: the relay then settles, and does not warn if the lane is gone. A delivery that is over is ignored. */
 TRILHA_API void trilha_async_note_settled(trilha_async *async, uint64_t delivery, bool is_confirmed);
 
+/** Returns the source of an outbox message's delivery, which is borrowed from the item, or NULL if it has none.
+ *
+ * Pass it to the SQL function inbox_check_source() in the statement that writes the inbox's row. If a failover has made
+ * the delivery void, that fails with SERVER_CHANGED. Acknowledge the delivery with that code: it uses no attempt. */
+TRILHA_API const char *trilha_async_item_source(const trilha_async_item *item);
+
 /* --- jobs --------------------------------------------------------------------------------------------------------- */
 
 /** The work of a job's thread. */

@@ -67,3 +67,9 @@ END $$;
 -- name: reaction_restore
 -- $1, $2: the answer of reaction_found. No locks.
 SELECT pg_catalog.set_config(pg_catalog.unnest($1::text::text[]), pg_catalog.unnest($2::text::text[]), false);
+
+-- name: reaction_check_source
+-- After the inbox's question, which wrote the rows of a batch's earlier messages. $1 tenant, $2 consumer, $3 messages,
+-- $4 source. No row locks.
+SELECT pg_catalog.count({{p}}inbox_check_source($1::text, $2::text, m.id, $4::text))
+FROM pg_catalog.unnest($3::uuid[]) m (id);

@@ -39,6 +39,7 @@ typedef struct trilha_async_content {
   size_t count, bytes;
   trilha_text stored_payload; /* absent: the event's own payload is the stored one */
   trilha_envelope *envelope;
+  const char *source; /* of the envelope; may be NULL */
   unsigned depth;
 } trilha_async_content;
 

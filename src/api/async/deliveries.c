@@ -367,6 +367,12 @@ void trilha_async_note_settled(trilha_async *async, uint64_t delivery, bool is_c
   pthread_mutex_unlock(&async->mutex);
 }
 
+const char *trilha_async_item_source(const trilha_async_item *item) {
+  if (item == NULL || item->kind != TRILHA_ASYNC_DELIVERY) return NULL;
+  const trilha_async_delivery *d = ((const trilha_async_node *)(const void *)item)->owner;
+  return d->content->source;
+}
+
 static trilha_text cut(trilha_text text, size_t max) {
   if (text.size > max) text.size = trilha_utf8_boundary(text.data, max);
   return text;

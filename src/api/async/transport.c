@@ -20,26 +20,13 @@ typedef struct trilha_async_destination {
 } destination;
 
 /* `elsewhere` and `lease` then borrow from the content too. */
-static trilha_async_content *copy_envelope(const trilha_envelope *envelope, trilha_text *elsewhere,
+static trilha_async_content *copy_envelope(const trilha_envelope *envelope, trilha_text source, trilha_text *elsewhere,
                                            trilha_text *lease) {
   trilha_envelope e = *envelope;
-  trilha_text *const texts[] = {&e.destination,
-                                &e.message_id,
-                                &e.tenant_id,
-                                &e.company_id,
-                                &e.aggregate_type,
-                                &e.aggregate_key,
-                                &e.message_type,
-                                &e.version,
-                                &e.origin,
-                                &e.correlation_id,
-                                &e.causation_id,
-                                &e.traceparent,
-                                &e.occurred_at,
-                                &e.payload,
-                                &e.credential,
-                                elsewhere,
-                                lease};
+  trilha_text *const texts[] = {&e.destination,   &e.message_id,   &e.tenant_id,   &e.company_id, &e.aggregate_type,
+                                &e.aggregate_key, &e.message_type, &e.version,     &e.origin,     &e.correlation_id,
+                                &e.causation_id,  &e.traceparent,  &e.occurred_at, &e.payload,    &e.credential,
+                                &source,          elsewhere,       lease};
   const size_t count = sizeof texts / sizeof texts[0];
   size_t size = sizeof e + count;
   for (size_t i = 0; i < count; i++) size += texts[i]->size;
@@ -52,6 +39,7 @@ static trilha_async_content *copy_envelope(const trilha_envelope *envelope, tril
   char *at = (char *)(content->envelope + 1);
   for (size_t i = 0; i < count; i++) *texts[i] = trilha_async_pack(&at, *texts[i]);
   *content->envelope = e;
+  content->source = source.data;
   content->bytes = e.payload.size;
   return content;
 }
@@ -141,7 +129,8 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   const destination *to = user;
   trilha_async *async = to->async;
   trilha_text elsewhere = trilha_sending_elsewhere(sending), lease = trilha_sending_saved_lease(sending);
-  trilha_async_content *content = copy_envelope(envelope, &elsewhere, &lease);
+  char source[TRILHA_RELAY_SOURCE_SIZE];
+  trilha_async_content *content = copy_envelope(envelope, trilha_sending_source(sending, source), &elsewhere, &lease);
   trilha_async_delivery *d =
       trilha_async_delivery_new(content, (trilha_text){0}, (trilha_text){0}, to->token, envelope->attempt);
   trilha_async_content_release(content);

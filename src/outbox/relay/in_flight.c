@@ -108,3 +108,17 @@ int64_t trilha_relay_outbox_of(trilha_text message_id) {
   unlock_list();
   return exact || !ambiguous ? found : 0;
 }
+
+trilha_text trilha_relay_source_of(const trilha_envelope *envelope, char out[TRILHA_RELAY_SOURCE_SIZE]) {
+  const trilha_sending *found = NULL;
+  lock_list();
+  for (const trilha_sending *lane = in_flight.first; lane != NULL; lane = lane->older_in_flight) {
+    const char *own = find_id(lane, envelope->message_id);
+    if (own == NULL || !trilha_text_equal(lane->round->transport->destination, envelope->destination)) continue;
+    found = lane;
+    if (own == envelope->message_id.data) break;
+  }
+  const trilha_text source = found == NULL ? (trilha_text){0} : trilha_sending_source(found, out);
+  unlock_list();
+  return source;
+}

@@ -68,7 +68,11 @@ typedef struct trilha_relay_health {
 /* From any thread. */
 trilha_relay_health trilha_relay_health_of(trilha_relay *relay);
 
+enum { TRILHA_RELAY_SOURCE_SIZE = 192 };
+
 /* The id of the outbox whose message a transport in this process is sending; 0: none, or several. From any thread. */
 int64_t trilha_relay_outbox_of(trilha_text message_id);
+/* As trilha_sending_source(), for the sending in this process that has the envelope. From any thread. */
+trilha_text trilha_relay_source_of(const trilha_envelope *envelope, char out[TRILHA_RELAY_SOURCE_SIZE]);
 
 #endif

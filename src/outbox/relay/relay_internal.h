@@ -122,6 +122,8 @@ struct trilha_sending {
   bool isolated;                 /* claimed in its turn as a suspect */
   bool running;                  /* counted in its round's `prefetch` */
   bool crashed;                  /* its call was running when the process began to exit with a failure */
+  bool has_source;               /* its call got one: source.c */
+  bool is_void;                  /* an inbox has refused that source */
   bool lease_lost;               /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
   bool of_handler, settled_by_handler;            /* likewise */
@@ -129,6 +131,12 @@ struct trilha_sending {
   atomic_bool queued;                             /* likewise */
   int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };
+
+/* source.c. Decides whether the call that is about to begin gets a source. */
+void trilha_relay_note_source(trilha_sending *lane);
+bool trilha_relay_source_was_refused(const trilha_sending *lane);
+/* Call it when the finished lanes were settled on the server that granted their leases. */
+void trilha_relay_learn_from_refusals(trilha_relay_round *round);
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
 void trilha_relay_store_answers(trilha_relay_round *round);
@@ -289,6 +297,7 @@ struct trilha_relay_round {
   trilha_relay_send_heads send_heads; /* may be NULL */
   trilha_budget budget;
   trilha_tenant_share *shares; /* of the claim under way */
+  int64_t inbox_elsewhere_us;  /* a server that the inbox is known not to be on: source.c */
   int64_t breakers_changed_ns; /* when it last stored a breaker */
   int64_t settled_ms;          /* when it last settled lanes */
   struct trilha_relay_log_limit {

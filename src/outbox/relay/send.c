@@ -168,6 +168,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   if (trilha_relay_batches(round)) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
+  trilha_relay_note_source(lane);
   add_call(round, lane);
   trilha_relay_add_in_flight(lane);
   if (TRILHA_FAULT("relay.send.before")) {
@@ -452,11 +453,14 @@ void trilha_relay_arrived(trilha_sending *lane) {
   }
   if (status != TRILHA_OK && lane->accepted > 0) advance(lane, lane->accepted);
   const int64_t attempt = attempt_of(lane, lane->at);
-  if (lane->batch == NULL && status != TRILHA_OK) trilha_relay_note_failure(lane, status);
+  lane->is_void = lane->batch == NULL && trilha_relay_source_was_refused(lane);
+  if (lane->batch == NULL && status != TRILHA_OK && !lane->is_void) trilha_relay_note_failure(lane, status);
   if (lane->batch != NULL)
     trilha_relay_batch_arrived(lane, status);
   else if (status == TRILHA_OK)
     trilha_relay_accepted(lane, lane->together);
+  else if (lane->is_void)
+    give_back(lane);
   else if (lane->crashed && lane->at == 0)
     leave_leased(lane);
   else if (lane->result.held)

@@ -4,6 +4,7 @@
 
 #include "base/cause.h"
 #include "base/clock.h"
+#include "relay/relay.h"
 #include "trilha/transport.h"
 
 /* Whether a message of this type can travel with the sending's first. */
@@ -24,6 +25,8 @@ trilha_text trilha_sending_elsewhere(const trilha_sending *sending);
 /* The argument of outbox_settle_saved, if a save in this process has just leased the lane with its message. Otherwise
  * it is absent. Call it inside begin. */
 trilha_text trilha_sending_saved_lease(const trilha_sending *sending);
+/* The last argument of inbox_check_source, written to `out`. Absent: an inbox has nothing to check. */
+trilha_text trilha_sending_source(const trilha_sending *sending, char out[TRILHA_RELAY_SOURCE_SIZE]);
 /* The last correction of its first message before which this destination had refused every attempt; 0: there is none.
  * An idempotency key may change with it, because no earlier revision can have had an effect. Call it inside begin. */
 int64_t trilha_sending_id_revision(const trilha_sending *sending);

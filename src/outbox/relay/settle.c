@@ -33,6 +33,7 @@ void trilha_relay_finish(trilha_sending *lane) {
 
 void trilha_relay_drop_results(trilha_sending *lane) {
   lane->at = lane->skipped = 0;
+  lane->is_void = false;
   lane->result.status = TRILHA_OK;
   lane->failure = TRILHA_RESULT_ACCEPTED;
   lane->hold = TRILHA_HOLD_LANE;
@@ -172,7 +173,7 @@ static trilha_status write_finished(trilha_relay_round *round, trilha_error *err
   trilha_lane_outcome *outcome = round->outcomes;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next, outcome++) {
     *outcome = lane->outcome;
-    outcome->needs_same_server = may_write_here && lane->at > lane->skipped;
+    outcome->needs_same_server = lane->is_void || (may_write_here && lane->at > lane->skipped);
   }
   return write_down(round, err);
 }
@@ -208,6 +209,7 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
     status = write_finished(round, err);
   }
   if (status != TRILHA_OK) return status;
+  trilha_relay_learn_from_refusals(round);
   const trilha_lane_outcome *outcome = round->outcomes;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
     count_outcome(round, lane, outcome++);

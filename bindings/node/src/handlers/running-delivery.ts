@@ -43,6 +43,8 @@ export interface Subject extends LimitedHandler {
   elsewhere?: readonly string[];
   /** Of an outbox message that has a trace, by the database's clock. */
   enqueuedAtMs?: number;
+  /** Of an outbox message on PostgreSQL: the last argument of inbox_check_source. */
+  source?: string;
 }
 
 /** What a handler threw, before any wrapper replaced it, or the error of its time limit. */
@@ -69,6 +71,7 @@ export class RunningDelivery implements Delivery {
   readonly #outboxKey: string | undefined;
   readonly #declaredName: string | undefined;
   readonly #elsewhere: readonly string[] | undefined;
+  readonly #source: string | undefined;
   readonly #failedBefore: boolean;
   readonly #message: MessageNames | undefined;
   readonly #mixedTenants: boolean;
@@ -108,6 +111,7 @@ export class RunningDelivery implements Delivery {
     this.#outboxKey = subject.outboxKey;
     this.#declaredName = subject.declaredName;
     this.#elsewhere = subject.elsewhere;
+    this.#source = subject.source;
     this.#failedBefore = subject.failedBefore === true;
     this.#message = subject.outboxKey === undefined ? undefined : (subject.value as MessageNames);
     this.#handler = this.#firstHandler = subject.handler;
@@ -145,6 +149,11 @@ export class RunningDelivery implements Delivery {
   /** @internal Whether the handler of this move gets the message at another destination. */
   runsElsewhere(move: string | null): boolean {
     return move !== null && this.#elsewhere?.includes(move) === true;
+  }
+
+  /** @internal With this, an inbox refuses the message if a failover has lost it. */
+  sourceOf(messageId: unknown): string | undefined {
+    return messageId === this.event_id ? this.#source : undefined;
   }
 
   /** @internal Whether an earlier call of this message, or one at another destination, may be running. */
@@ -225,7 +234,9 @@ export class RunningDelivery implements Delivery {
     (this.#throwers ??= new Map()).set(thrown, this.throwerOf(thrown));
     this.#failure ??= { error: thrown, handler: this.handlerName };
     const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
-    if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
+    // The relay reports a failover, and delivers the message again.
+    const isVoid = thrown instanceof TrilhaError && thrown.code === 'SERVER_CHANGED';
+    if (!this.#reported && !isAbort && !isVoid) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
     this.#reported = true;
   }
 

@@ -17,7 +17,7 @@ import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { STANDBY_SETTINGS } from './standby.js';
-import { askingAccept, catalogAccept, inboxStatements, lateRowColumns } from './statements.js';
+import { type Statement, askingAccept, catalogAccept, checkingSource, inboxStatements, lateRowColumns } from './statements.js';
 import { preventCommit, statement } from './run-statement.js';
 import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
@@ -192,6 +192,7 @@ export class Inbox<D extends object> {
   readonly #transaction: WatchedTransactionOptions;
   readonly #sql: ReturnType<typeof inboxStatements>;
   readonly #lateRow: ReturnType<typeof lateRowColumns>;
+  readonly #checking = new Map<string, Statement>();
 
   static {
     acceptProxies(this);
@@ -272,7 +273,8 @@ export class Inbox<D extends object> {
       const readsCatalog = level?.takeCatalogRefresh() === true;
       if (isLacking && pipeline.isOpen && !level?.keepsLanes && !readsCatalog) {
         attempt.shortcut = 'writes last';
-        pipeline.endWith({ columns: this.#lateRow.take, values: this.#checked(message), writesRow: true });
+        const [take, values] = this.#withSource({ postgres: this.#lateRow.take }, message);
+        pipeline.endWith({ columns: take.postgres, values, writesRow: true });
         const handle = (): Promise<R> => runWork(this.#db, tx as object, run, this.#transaction);
         return { outcome: 'new', result: await (level ? level.start(handle) : handle()) };
       }
@@ -318,8 +320,8 @@ export class Inbox<D extends object> {
     effect: () => R | PromiseLike<R>,
     { level, others = [], readsCatalog }: { level?: HandlerLevel; others?: WaitingCall[]; readsCatalog?: boolean } = {},
   ): Promise<InboxResult<R>> {
-    const values = this.#checked(message);
-    const accept = level?.keepsLanes ? this.#sql.acceptKeepingLanes : this.#sql.accept;
+    const plain = level?.keepsLanes ? this.#sql.acceptKeepingLanes : this.#sql.accept;
+    const [accept, values] = this.#withSource(plain, message);
     const first = readsCatalog ? catalogAccept(this.#schema, accept) : accept;
     const row = await (others.length === 0
       ? statement('the inbox', tx, first, { values })
@@ -388,6 +390,19 @@ export class Inbox<D extends object> {
     };
     if (!this.#sharedConsumer) noteInboxHandler(handler, this.#db, this.#schema, this.#consumer);
     return Object.defineProperty(handler, 'name', { value: effect?.name ?? '' });
+  }
+
+  /** A relay's message is checked against the server that it was read from. An inbox on SQLite has nothing to check. */
+  #withSource(plain: Statement, message: InboxMessage): [Statement, Values] {
+    const values = this.#checked(message);
+    const source = (currentDelivery() as RunningDelivery | undefined)?.sourceOf?.(message.message_id);
+    if (source === undefined) return [plain, values];
+    let checking = this.#checking.get(plain.postgres);
+    if (checking === undefined) {
+      const postgres = checkingSource(this.#schema, plain.postgres, values.length + 1);
+      this.#checking.set(plain.postgres, (checking = { ...plain, postgres, sqlite: `${plain.sqlite}, ? AS source` }));
+    }
+    return [checking, [...values, source]];
   }
 
   #checked(message: InboxMessage): Values {

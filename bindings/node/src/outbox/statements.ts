@@ -90,6 +90,10 @@ export function catalogAccept(schema: string, accept: Statement): Statement {
   return { ...accept, postgres: `${ACCEPT}${columns}, ${accept.postgres.slice(ACCEPT.length)}` };
 }
 
+/** @internal Makes an accept or a take fail if a failover has lost its message. Its value number `at` is the source. */
+export const checkingSource = (schema: string, sql: string, at: number): string =>
+  sql.replace('$3::text::uuid', (id) => `"${schema}".inbox_check_source($1::text, $2::text, ${id}, $${at}::text)`);
+
 /**
  * @internal The accept that also asks which of some other messages the inbox lacks. Its values are the tenants, the
  * consumer and the ids of those, and then the accept's own.

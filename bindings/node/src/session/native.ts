@@ -40,6 +40,7 @@ export type ItemSink = (
   failedBefore: true | undefined,
   elsewhere: string | undefined,
   enqueuedAtMs: number | undefined,
+  source: string | undefined,
 ) => void;
 
 export interface Counts {

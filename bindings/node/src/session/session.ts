@@ -599,6 +599,7 @@ export class Session implements Acknowledger {
     failedBefore,
     elsewhere,
     enqueuedAtMs,
+    source,
   ) => {
     switch (kind) {
       case ItemKind.Published:
@@ -610,6 +611,7 @@ export class Session implements Acknowledger {
         if (failedBefore) subject.failedBefore = true;
         if (elsewhere !== undefined) subject.elsewhere = elsewhere.split('\n');
         if (enqueuedAtMs !== undefined) subject.enqueuedAtMs = enqueuedAtMs;
+        if (source !== undefined) subject.source = source;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const inherits = receiver?.inheritsContext ?? !publishing?.hasTransaction;

@@ -39,6 +39,85 @@ BEGIN
 END
 $$;
 
+-- Fails the transaction of a delivery that a failover has made void, and otherwise returns p_message. Call it in the
+-- statement that writes the inbox's row. p_source is the relay's "SERVER OUTBOX_ID SCHEMA DESTINATION", where SERVER is
+-- the start time of the server that granted the lease. On that server it reads nothing.
+--
+-- Any other server has restarted, has taken over, or has nothing to do with that outbox. The outbox says which. A
+-- caller that may not ask is refused, and the relay then finds out whether its server has changed.
+-- It has the caller's rights, because the caller names the schema. No row locks.
+CREATE OR REPLACE FUNCTION {{p}}inbox_check_source(p_tenant text, p_consumer text, p_message uuid, p_source text)
+    RETURNS uuid
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    source text[];
+    outbox regnamespace;
+    routine regprocedure;
+    is_lost boolean := true;
+    previous uuid;
+    keeps_lanes text;
+BEGIN
+    IF starts_with(p_source, (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint || ' ') THEN
+        RETURN p_message;
+    END IF;
+    source := string_to_array(p_source, ' ');
+    SELECT c.relnamespace
+    INTO outbox
+    FROM pg_class c
+    WHERE c.relname = 'outbox_message' AND c.relnamespace = to_regnamespace(quote_ident(source[3]));
+    IF NOT FOUND THEN RETURN p_message; END IF;
+    IF has_schema_privilege(outbox, 'USAGE') THEN
+        routine := to_regprocedure(outbox || '.outbox_find_delivery(bigint, text, uuid)');
+    END IF;
+    IF has_function_privilege(routine, 'EXECUTE') THEN
+        EXECUTE format('SELECT d.is_lost, d.previous FROM %s.outbox_find_delivery($1, $2, $3) d', outbox)
+        INTO is_lost, previous
+        USING source[2]::bigint, source[4], p_message;
+    END IF;
+    -- Commits are lost from the end, so the last earlier effect stands for all.
+    IF previous IS NOT NULL THEN
+        keeps_lanes := current_setting('trilha.keep_lanes', true);
+        PERFORM set_config('trilha.keep_lanes', '', true); -- with it, inbox_lacks leaves messages out
+        is_lost := {{p}}inbox_lacks(ARRAY[p_tenant], p_consumer, ARRAY[previous]) <> '{}';
+        PERFORM set_config('trilha.keep_lanes', coalesce(keeps_lanes, ''), true);
+    END IF;
+    IF is_lost THEN
+        RAISE EXCEPTION 'the database has changed since the relay read this message: if it is still in the outbox, it '
+            'is delivered again'
+            USING ERRCODE = 'TL032';
+    END IF;
+    RETURN p_message;
+END
+$$;
+
+-- What this server has of a delivery that another run of it began. is_lost: the message or its lane's lease is missing.
+-- previous: the last message before it that the lane has not settled. Nothing is lost if p_outbox is another outbox.
+-- No locks. Index: outbox_message_message_id_key, outbox_lane_leased, outbox_message_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_find_delivery(p_outbox bigint, p_destination text, p_message uuid,
+    OUT is_lost boolean, OUT previous uuid)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    is_lost := false;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE s.outbox_id = p_outbox) THEN RETURN; END IF;
+    SELECT (
+        SELECT e.message_id
+        FROM {{p}}outbox_message e
+        WHERE e.aggregate_id = m.aggregate_id
+            AND e.aggregate_sequence >= l.head_sequence
+            AND e.aggregate_sequence < m.aggregate_sequence
+            AND (e.destinations >> l.destination) & 1 = 1
+        ORDER BY e.aggregate_sequence DESC
+        LIMIT 1)
+    INTO previous
+    FROM {{p}}outbox_message m
+    JOIN {{p}}outbox_destination d ON d.name = p_destination COLLATE "C"
+    JOIN {{p}}outbox_lane l
+        ON l.destination = d.destination AND l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
+    WHERE m.message_id = p_message AND l.state = 'L';
+    is_lost := NOT FOUND;
+END
+$$;
+
 -- Those of the messages that the inbox lacks. p_tenants has the tenant of each. One delivery asks for all that wait
 -- behind it, which may then use inbox_take. A row that another transaction has not committed counts as lacking.
 -- With trilha.keep_lanes it leaves out those that need inbox_keep_lanes, which only an accept calls.

@@ -1,4 +1,4 @@
-transport_reaction_rooms = [dep_base, dep_store, dep_threads]
+transport_reaction_rooms = [dep_base, dep_store, dep_relay, dep_threads]
 lib_transport_reaction = static_library('trilha_transport_reaction',
   files(
     'call.c',

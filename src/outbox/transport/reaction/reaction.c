@@ -12,6 +12,7 @@
 #include "base/exit.h"
 #include "base/fault.h"
 #include "base/text.h"
+#include "relay/relay.h"
 #include "transport/reaction/call.h"
 
 enum { IDLE_MAX = 64 /* connections that are kept */, CONSUMER_CHARACTERS_MAX = 255, SETTINGS_BYTES_MAX = 40 };
@@ -159,7 +160,10 @@ static trilha_status react_to(trilha_reaction *r, const trilha_envelope *envelop
   trilha_deadline deadline = trilha_deadline_in_ms(envelopes->timeout_ms);
   if (r->options.timeout_ms != 0)
     deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(r->options.timeout_ms));
-  status = not_for_good(call.store->op->begin(call.store, messages, count, &call.scope, deadline, &outcome, err));
+  char room[TRILHA_RELAY_SOURCE_SIZE];
+  const trilha_text source = trilha_relay_source_of(envelopes, room);
+  status =
+      not_for_good(call.store->op->begin(call.store, messages, count, source, &call.scope, deadline, &outcome, err));
   status = status == TRILHA_OK ? obey(r, outcome, &call, err) : fail(r, &call, status);
   if (call.store != NULL) give_back(r, call.store);
   call = (trilha_reaction_call){0}; /* whoever kept it finds nothing of this message */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/uuid.h"
 #include "os/os.h"
 #include "store/postgres/outbox/outbox.h"
 #include "store/reaction.h"
@@ -70,10 +71,11 @@ static void add_scope(trilha_pg_parameters *p, const reaction *r, const trilha_s
     trilha_pg_add_text(p, texts[i].data == NULL ? TRILHA_TEXT("") : texts[i]);
 }
 
-/* BEGIN, the scope and the question to the inbox, in one round trip. */
+/* BEGIN, the scope, the question to the inbox and any check of the source, in one round trip. */
 static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const trilha_pg_step *question,
-                                  trilha_deadline deadline, trilha_inbox_answer *ret_answer, trilha_error *err) {
-  enum { FOUND = 1, STEPS_MAX = 4 };
+                                  const trilha_pg_step *check, trilha_deadline deadline,
+                                  trilha_inbox_answer *ret_answer, trilha_error *err) {
+  enum { FOUND = 1, STEPS_MAX = 5 };
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_PARAMETERS_SCOPED names;
   trilha_pg_step steps[STEPS_MAX] = {{.sql = trilha_sql_postgres_transaction_begin_write}};
@@ -92,11 +94,13 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   }
   add_scope(&p, r, scope, deadline);
   steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_outbox_reaction_scope, .parameters = &p};
+  const size_t asked = count;
   steps[count++] = *question;
+  if (check->sql != NULL) steps[count++] = *check;
   if (PQsetnonblocking(connection(r), 1) != 0) return trilha_error_no_memory(err);
   status = trilha_pg_run(&r->c, steps, count, deadline, results, &reach, err);
-  if (status == TRILHA_OK) r->has_standby = trilha_pg_get_bool(results[count - 2], 0, 0);
-  if (status == TRILHA_OK) status = trilha_pg_inbox_answer(results[count - 1], ret_answer, err);
+  if (status == TRILHA_OK) r->has_standby = trilha_pg_get_bool(results[asked - 1], 0, 0);
+  if (status == TRILHA_OK) status = trilha_pg_inbox_answer(results[asked], ret_answer, err);
   if (status == TRILHA_OK && r->c.pooled) {
     trilha_pg_clear(&r->found);
     r->found = results[FOUND];
@@ -111,27 +115,51 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   return status;
 }
 
+static void add_source(trilha_pg_parameters *p, const trilha_inbox_message *messages, size_t count,
+                       trilha_text source) {
+  trilha_pg_add_text(p, messages->tenant_id);
+  trilha_pg_add_text(p, messages->consumer);
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) {
+    unsigned char id[16] = {0};
+    (void)trilha_uuid_parse(messages[i].message_id, id); /* the question has checked it */
+    trilha_pg_element_uuid(p, id);
+  }
+  trilha_pg_array_end(p);
+  trilha_pg_add_text(p, source);
+}
+
 static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
-                           const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
-                           trilha_error *err) {
+                           trilha_text source, const trilha_scope *scope, trilha_deadline deadline,
+                           trilha_inbox_outcome *ret_outcome, trilha_error *err) {
   reaction *r = of(store);
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_BUFFER_SCOPED sql;
+  TRILHA_PG_PARAMETERS_SCOPED check_p;
+  TRILHA_BUFFER_SCOPED check_sql = {0};
   trilha_pg_step question = {.parameters = &p};
+  trilha_pg_step check = {.parameters = &check_p, .made_from = trilha_sql_postgres_outbox_reaction_check_source};
   trilha_inbox_answer answer = {0};
   trilha_error own = {0}; /* its SQLSTATE is looked at, so there has to be one */
   trilha_pg_parameters_init(&p);
+  trilha_pg_parameters_init(&check_p);
   trilha_buffer_init(&sql, 0);
   trilha_status status = trilha_pg_outbox_check_process(r->pid, err);
   if (status == TRILHA_OK) status = trilha_pg_inbox_question(&p, messages, count, &question.made_from, err);
   if (status == TRILHA_OK) trilha_outbox_sql(&sql, question.made_from, r->prefix);
   if (status == TRILHA_OK) status = trilha_buffer_check(&sql, err);
+  if (status == TRILHA_OK && source.data != NULL) {
+    add_source(&check_p, messages, count, source);
+    trilha_outbox_sql(&check_sql, check.made_from, r->prefix);
+    status = trilha_buffer_check(&check_sql, err);
+  }
   if (status != TRILHA_OK) return status;
   question.sql = sql.data;
-  status = open_and_ask(r, scope, &question, deadline, &answer, &own);
+  check.sql = check_sql.data;
+  status = open_and_ask(r, scope, &question, &check, deadline, &answer, &own);
   if (strcmp(own.sqlstate, "26000") == 0) { /* the last handler deallocated our statements with its own */
     trilha_error_clear(&own);
-    status = open_and_ask(r, scope, &question, deadline, &answer, &own);
+    status = open_and_ask(r, scope, &question, &check, deadline, &answer, &own);
   }
   free(answer.result);
   if (trilha_pg_outbox_explain(status, r->schema, &own) != TRILHA_OK) return trilha_error_copy(err, &own);

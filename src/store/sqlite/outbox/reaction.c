@@ -50,8 +50,8 @@ static void lend(reaction *r, trilha_sqlite_connection *c) {
 }
 
 static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
-                           const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
-                           trilha_error *err) {
+                           trilha_text source, const trilha_scope *scope, trilha_deadline deadline,
+                           trilha_inbox_outcome *ret_outcome, trilha_error *err) {
   reaction *r = of(store);
   trilha_sqlite_connection *c = NULL;
   (void)scope; /* SQLite has no session that could carry the scope */

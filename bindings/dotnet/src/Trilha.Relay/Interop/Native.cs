@@ -200,6 +200,9 @@ internal static unsafe partial class Native
     public static partial void trilha_async_items_free(AsyncItem* first);
 
     [LibraryImport(Library)]
+    public static partial nint trilha_async_item_source(AsyncItem* item);
+
+    [LibraryImport(Library)]
     public static partial int trilha_async_begin(
         RelayHandle handle,
         ulong delivery,

@@ -330,6 +330,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             Credential = envelope->credential.OrNull,
             Payload = envelope->payload.Bytes.ToArray(),
             Source = schema,
+            ReadFrom = Marshal.PtrToStringUTF8(Native.trilha_async_item_source(item)),
             Lease = Marshal.PtrToStringUTF8(item->lease) is { } lease ? new(schema, lease) : null,
             Elsewhere = Marshal.PtrToStringUTF8(item->elsewhere)?.Split('\n') ?? [],
         };

@@ -161,7 +161,8 @@ internal sealed class Delivery(
 
         void OnFailure(Exception error, Type? handler)
         {
-            if (isWithdrawn())
+            // The relay reports a failover, and delivers the message again.
+            if (isWithdrawn() || error is TrilhaException { Code: "SERVER_CHANGED" })
                 return;
             activity?.SetStatus(ActivityStatusCode.Error).SetTag("error.type", error.GetType().FullName);
             host.Metrics?.Record(context, startedAt, error);

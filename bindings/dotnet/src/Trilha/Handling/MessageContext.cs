@@ -101,6 +101,9 @@ public sealed class MessageContext
     /// <summary>The moves whose handlers get this message at another destination, and the destinations of the handlers to which it is owed. Only a move has a '&gt;'.</summary>
     internal string[] Elsewhere { get; init; } = [];
 
+    /// <summary>The last argument of inbox_check_source, if a relay has read it on PostgreSQL.</summary>
+    internal string? ReadFrom { get; init; }
+
     /// <summary>Whether it was read from memory, so that its sequence is not an outbox's.</summary>
     internal bool IsRecorded { get; init; }
 

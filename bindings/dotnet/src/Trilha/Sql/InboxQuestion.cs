@@ -25,6 +25,15 @@ internal sealed record InboxQuestion(string Schema, string Consumer, MessageCont
     /// <summary>Whether it first replaces the transaction with a new one of the same level.</summary>
     public bool BeginsAgain { get; init; }
 
+    /// <summary>The argument with a message's id. For a relay's message it fails if a failover has lost it, which takes a further value.</summary>
+    public static string CheckedId(string prefix, MessageContext message, List<object> arguments)
+    {
+        if (message.ReadFrom is not { } source)
+            return "@p2::uuid";
+        arguments.Add(source);
+        return $"{prefix}inbox_check_source(@p0, @p1, @p2::uuid, @p{arguments.Count - 1})";
+    }
+
     public async Task<InboxAnswer> AskAsync(Session session)
     {
         var prefix = session.Dialect.Prefix(Schema);
@@ -32,13 +41,14 @@ internal sealed record InboxQuestion(string Schema, string Consumer, MessageCont
         var tenant = KeepsLanes
             ? "CASE WHEN pg_catalog.set_config('trilha.keep_lanes', 'on', true) = 'on' THEN @p0 END"
             : "@p0";
+        List<object> arguments = [.. Dialect.InboxArguments(Consumer, Message, IsOrdered)];
+        var id = CheckedId(prefix, Message, arguments);
         var call = IsOrdered
-            ? $"inbox_accept_ordered({tenant}, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)"
-            : $"inbox_accept({tenant}, @p1, @p2::uuid, @p3)";
+            ? $"inbox_accept_ordered({tenant}, @p1, {id}, @p3, @p4, @p5, @p6, @p7)"
+            : $"inbox_accept({tenant}, @p1, {id}, @p3)";
         // Unless it is prepared, the server parses and plans this for each message. Casts and a function in FROM would cost more than the inbox's row.
         var sql =
             $"{(BeginsAgain ? "ROLLBACK AND CHAIN;\n" : "")}SELECT ({prefix}{call}).outcome, {TransactionReport.Expression}";
-        List<object> arguments = [.. Dialect.InboxArguments(Consumer, Message, IsOrdered)];
         if (Waiting.Count > 0)
         {
             sql += $", {prefix}inbox_lacks(@p{arguments.Count}, @p1, @p{arguments.Count + 1})";

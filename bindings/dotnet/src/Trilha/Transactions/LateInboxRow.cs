@@ -48,14 +48,15 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
         var lease = !hasEvents && message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
         try
         {
-            var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3);\nCOMMIT";
-            var arguments = Dialect.InboxArguments(consumer, message, ordered: false);
+            List<object> arguments = [.. Dialect.InboxArguments(consumer, message, ordered: false)];
+            var id = InboxQuestion.CheckedId(prefix, message, arguments);
+            var sql = $"SELECT {prefix}inbox_take(@p0, @p1, {id}, @p3);\nCOMMIT";
             if (lease is not null)
             {
                 // It needs no WAL flush: if a crash undoes it, the inbox drops the repeat.
                 sql +=
-                    $";\nSELECT {Dialect.Postgres.Prefix(lease.Schema)}outbox_settle_saved(@p4::bigint[]), pg_catalog.set_config('synchronous_commit', 'off', true)";
-                arguments = [.. arguments, lease.Text];
+                    $";\nSELECT {Dialect.Postgres.Prefix(lease.Schema)}outbox_settle_saved(@p{arguments.Count}::bigint[]), pg_catalog.set_config('synchronous_commit', 'off', true)";
+                arguments.Add(lease.Text);
             }
             var rows = await (session with { Prepares = true }).QueryAsync(sql, arguments).ConfigureAwait(false);
             lease?.Settlement = rows is [_, [true, _]] ? Settlement.Confirmed : Settlement.None;
