@@ -45,7 +45,7 @@ if get_option('tests')
     ['limits', ['sqlite', 'postgresql'], ['node']],
     ['ignored', ['sqlite'], ['node']],
     ['search', ['sqlite'], ['node']],
-    ['subjects', ['sqlite'], ['node']],
+    ['subjects', ['sqlite', 'postgresql'], ['node']],
     ['threads', ['sqlite'], ['node']],
     ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['nestjs', ['sqlite'], ['node', 'processes']],

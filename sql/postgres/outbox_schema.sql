@@ -107,6 +107,18 @@ CREATE FUNCTION billing.inbox_take(p_tenant text, p_consumer text, p_message uui
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.inbox_was_purged(p_tenant text, p_consumer text, p_message uuid, p_type text, p_key text, p_sequence bigint) RETURNS boolean
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_address_confirm(p_addresses jsonb, p_by_operator boolean) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
+CREATE FUNCTION billing.outbox_address_is_new(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
+CREATE FUNCTION billing.outbox_address_is_unrecorded(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
 CREATE FUNCTION billing.outbox_aggregate_id(p_tenant text, p_type text, p_key text) RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -489,6 +501,9 @@ CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
 CREATE FUNCTION billing.outbox_hint() RETURNS void
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint) RETURNS record
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_history(p_addresses jsonb, OUT epoch text, OUT restoring boolean, OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
@@ -569,13 +584,17 @@ CREATE FUNCTION billing.outbox_import_still(p_name text) RETURNS void
 CREATE FUNCTION billing.outbox_import_table(p_mapping jsonb) RETURNS text
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_inherited_until() RETURNS timestamp with time zone
-    LANGUAGE plpgsql
+CREATE FUNCTION billing.outbox_inherited_until(p_addresses jsonb) RETURNS timestamp with time zone
+    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on';
 CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_is_reload(p_difference text) RETURNS boolean
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
 CREATE FUNCTION billing.outbox_is_usual(p_company text, p_trace text, p_occurred timestamp with time zone) RETURNS boolean
     LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_is_usual(p_tenant text, p_type text, p_key text, p_name text, p_version text, p_payload text, p_origin text, p_correlation uuid) RETURNS boolean
@@ -673,6 +692,9 @@ CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) 
 CREATE FUNCTION billing.outbox_minimum_sequence(p_minimum bigint, p_steps regclass) RETURNS bigint
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_move_record() RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_move_record(p_addresses jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_never_purged(p_older_ms bigint) RETURNS boolean
@@ -1309,10 +1331,21 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_jump_rule_set(bigint, bigint, text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_last_jump()', '', 'EXECUTE', ''),
     ('table', 'outbox_ledger_check', 'operator', 'SELECT', ''),
-    ('function', 'outbox_inherited_until()', '', 'EXECUTE', ''),
+    ('table', 'outbox_known_address', '', 'SELECT', ''),
+    ('table', 'outbox_step_writer', '', 'SELECT', ''),
+    ('function', 'outbox_address_confirm(jsonb, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_server_followed_until()', '', 'EXECUTE', ''),
+    ('function', 'outbox_address_is_new(jsonb)', '', 'EXECUTE', ''),
+    ('function', 'outbox_address_is_unrecorded(jsonb)', '', 'EXECUTE', ''),
+    ('function', 'outbox_is_reload(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_wake_inherited()', '', 'EXECUTE', ''),
+    ('function', 'outbox_inherited_until()', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_inherited_until(jsonb)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_history()', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_history(jsonb)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_log_erases(bigint)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_move_record()', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_move_record(jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_ledger_checked(text, boolean, text, text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_ledger_compare(jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_set_ledger(text, boolean)', 'relay', 'EXECUTE', ''),
@@ -1581,6 +1614,9 @@ CREATE FUNCTION billing.outbox_sequence_advance(p_table regclass, p_column text,
 CREATE FUNCTION billing.outbox_sequence_guard() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_server_followed_until() RETURNS timestamp with time zone
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_service_grants() RETURNS TABLE(credential text, destination text, tenant_id text, company_id text, operation text, granted boolean, at timestamp with time zone, user_name text, reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1780,6 +1816,10 @@ CREATE FUNCTION billing.outbox_wake_failed_heads(p_destination text, p_limit big
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_wake_inherited() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
 CREATE FUNCTION billing.outbox_watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_numbers bigint[]) RETURNS TABLE(question integer, yes boolean, spent_us bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2431,6 +2471,11 @@ CREATE TABLE billing.outbox_jump_rule (
     reason text NOT NULL,
     CONSTRAINT outbox_jump_rule_distance CHECK ((distance > 0))
 );
+CREATE TABLE billing.outbox_known_address (
+    database_id oid NOT NULL,
+    address text NOT NULL COLLATE pg_catalog."C",
+    server_started_at timestamp with time zone NOT NULL
+);
 CREATE TABLE billing.outbox_lane_key (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL
@@ -2837,6 +2882,10 @@ CREATE TABLE billing.outbox_state (
     first_sequence bigint DEFAULT 1 NOT NULL,
     CONSTRAINT outbox_state_one CHECK ((id = 1))
 );
+CREATE TABLE billing.outbox_step_writer (
+    step bigint NOT NULL,
+    written_by text NOT NULL
+);
 CREATE TABLE billing.outbox_subject_erasure (
     subject_id text NOT NULL COLLATE pg_catalog."C",
     erased_us bigint NOT NULL
@@ -2991,6 +3040,8 @@ ALTER TABLE ONLY billing.outbox_import
     ADD CONSTRAINT outbox_import_pkey PRIMARY KEY (name);
 ALTER TABLE ONLY billing.outbox_jump_rule
     ADD CONSTRAINT outbox_jump_rule_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_known_address
+    ADD CONSTRAINT outbox_known_address_pkey PRIMARY KEY (database_id, address);
 ALTER TABLE ONLY billing.outbox_known_handler
     ADD CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place);
 ALTER TABLE ONLY billing.outbox_lane_key
@@ -3045,6 +3096,8 @@ ALTER TABLE ONLY billing.outbox_service_change
     ADD CONSTRAINT outbox_service_change_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_state
     ADD CONSTRAINT outbox_state_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_step_writer
+    ADD CONSTRAINT outbox_step_writer_pkey PRIMARY KEY (step, written_by);
 ALTER TABLE ONLY billing.outbox_subject_erasure
     ADD CONSTRAINT outbox_subject_erasure_pkey PRIMARY KEY (subject_id);
 ALTER TABLE ONLY billing.outbox_subject_search

@@ -22,6 +22,21 @@ CREATE TYPE core.event_row AS (
 	digest text,
 	sealed text
 );
+CREATE FUNCTION core.address_confirm(p_addresses jsonb, p_by_operator boolean) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
+CREATE FUNCTION core.address_is_new(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
+CREATE FUNCTION core.address_is_unrecorded(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
+CREATE FUNCTION core.address_record(p_addresses jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS boolean
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -68,8 +83,14 @@ CREATE FUNCTION core.archive_horizon() RETURNS bigint
 CREATE FUNCTION core.archive_host() RETURNS jsonb
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.archive_host(p_addresses jsonb) RETURNS jsonb
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.archive_kinship() RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.archive_kinship(p_addresses jsonb) RETURNS text
+    LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) RETURNS void
     LANGUAGE plpgsql
@@ -380,7 +401,15 @@ CREATE FUNCTION core.identity_notice(p_in_insert boolean) RETURNS void
 CREATE FUNCTION core.identity_unanswered(p_current text) RETURNS TABLE(previous text, newest_at timestamp with time zone)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.inheritance(p_addresses jsonb) RETURNS TABLE(first_own bigint, stored_before timestamp with time zone)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION core.inherited_unread(p_cursors jsonb) RETURNS SETOF bigint
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.inherited_unread(p_cursors jsonb, p_addresses jsonb) RETURNS SETOF bigint
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
@@ -394,6 +423,10 @@ CREATE FUNCTION core.instance_request(p_instance text, p_request text, p_silent_
 CREATE FUNCTION core.instance_try_report() RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.is_reload(p_difference text) RETURNS boolean
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
 CREATE FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -785,6 +818,9 @@ CREATE FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move bo
 CREATE FUNCTION core.sequence_guard() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.server_followed_until() RETURNS timestamp with time zone
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.take_event_log_turn() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER;
 CREATE FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
@@ -853,7 +889,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_restore_rows(bigint, json)', '', 'EXECUTE', ''),
     ('table', 'archive_claim', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'archive_kinship()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'archive_kinship(jsonb)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'archive_host()', '', 'EXECUTE', ''),
+    ('function', 'archive_host(jsonb)', '', 'EXECUTE', ''),
     ('function', 'archive_confirm_claim(text, text, jsonb, text, text)', '', 'EXECUTE', ''),
     ('function', 'archive_recover_rows(json)', '', 'EXECUTE', ''),
     ('function', 'log_attachments(text)', 'reader,writer,operator', 'EXECUTE', ''),
@@ -1102,6 +1140,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'identity_known()', '', 'EXECUTE', ''),
     ('function', 'identity_unanswered(text)', '', 'EXECUTE', ''),
     ('function', 'inherited_unread(jsonb)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'inherited_unread(jsonb, jsonb)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'identity_notice(boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'jump_target(bigint)', '', 'EXECUTE', ''),
     ('function', 'newest_write()', '', 'EXECUTE', ''),
@@ -1112,6 +1151,15 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'jump_rule', '', 'SELECT', ''),
     ('function', 'jump_rule_get()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'jump_rule_set(bigint, bigint, text, text)', '', 'EXECUTE', ''),
+    ('table', 'known_address', '', 'SELECT', ''),
+    ('table', 'step_writer', '', 'SELECT', ''),
+    ('function', 'address_confirm(jsonb, boolean)', '', 'EXECUTE', ''),
+    ('function', 'server_followed_until()', '', 'EXECUTE', ''),
+    ('function', 'address_is_new(jsonb)', '', 'EXECUTE', ''),
+    ('function', 'address_is_unrecorded(jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'address_record(jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'inheritance(jsonb)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'is_reload(text)', '', 'EXECUTE', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'sealed'),
     ('table', 'subject_key', 'writer,operator', 'SELECT', ''),
     ('table', 'subject_key', 'writer,operator', 'INSERT', 'subject_id,key_id,kid,wrapped'),
@@ -1675,6 +1723,11 @@ CREATE TABLE core.kafka_window (
     attempt bigint DEFAULT 0 NOT NULL,
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
+CREATE TABLE core.known_address (
+    database_id oid NOT NULL,
+    address text NOT NULL COLLATE pg_catalog."C",
+    server_started_at timestamp with time zone NOT NULL
+);
 CREATE TABLE core.outbox_progress (
     aggregate_hash bigint NOT NULL,
     aggregate_sequence bigint NOT NULL,
@@ -1744,6 +1797,10 @@ CREATE TABLE core.service_instance (
     seen_at timestamp with time zone NOT NULL,
     report jsonb NOT NULL,
     requests jsonb DEFAULT '[]'::jsonb NOT NULL
+);
+CREATE TABLE core.step_writer (
+    step bigint NOT NULL,
+    written_by text NOT NULL
 );
 CREATE TABLE core.subject_key (
     subject_id text NOT NULL COLLATE pg_catalog."C",
@@ -1873,6 +1930,8 @@ ALTER TABLE ONLY core.kafka_unread
     ADD CONSTRAINT kafka_unread_pkey PRIMARY KEY (topic, part, record_offset);
 ALTER TABLE ONLY core.kafka_window
     ADD CONSTRAINT kafka_window_pkey PRIMARY KEY (colonia, grupo, topic, part, record_offset, event_id);
+ALTER TABLE ONLY core.known_address
+    ADD CONSTRAINT known_address_pkey PRIMARY KEY (database_id, address);
 ALTER TABLE ONLY core.outbox_progress
     ADD CONSTRAINT outbox_progress_pkey PRIMARY KEY (aggregate_hash);
 ALTER TABLE ONLY core.registry_applied
@@ -1889,6 +1948,8 @@ ALTER TABLE ONLY core.sealed_grant
     ADD CONSTRAINT sealed_grant_pkey PRIMARY KEY (colonia, tipo);
 ALTER TABLE ONLY core.service_instance
     ADD CONSTRAINT service_instance_pkey PRIMARY KEY (instance);
+ALTER TABLE ONLY core.step_writer
+    ADD CONSTRAINT step_writer_pkey PRIMARY KEY (step, written_by);
 ALTER TABLE ONLY core.subject_key
     ADD CONSTRAINT subject_key_pkey PRIMARY KEY (subject_id, key_id);
 ALTER TABLE ONLY core.subject_key_state
@@ -1971,6 +2032,10 @@ ALTER TABLE ONLY core.kafka_window
     ADD CONSTRAINT kafka_window_position_fkey FOREIGN KEY (colonia, grupo, topic, part) REFERENCES core.kafka_position(colonia, grupo, topic, part) ON DELETE CASCADE;
 CREATE POLICY trilha_never_skip ON core.archive_part FOR SELECT USING (true);
 CREATE POLICY trilha_never_skip ON core.archived_event FOR SELECT USING (core.archive_refuse_hiding());
+REVOKE ALL ON FUNCTION core.address_confirm(p_addresses jsonb, p_by_operator boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.address_is_new(p_addresses jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.address_is_unrecorded(p_addresses jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.address_record(p_addresses jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_add_totals() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_after_remove(p_last bigint) FROM PUBLIC;
@@ -1984,7 +2049,9 @@ REVOKE ALL ON FUNCTION core.archive_first_awaited() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_guard_boundary() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_horizon() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_host() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_host(p_addresses jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_kinship() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_kinship(p_addresses jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_prepare() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_recover_rows(p_rows json, OUT added bigint, OUT renumbered bigint) FROM PUBLIC;
@@ -2053,10 +2120,13 @@ REVOKE ALL ON FUNCTION core.identity_difference(p_one text, p_other text) FROM P
 REVOKE ALL ON FUNCTION core.identity_known() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.identity_notice(p_in_insert boolean) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.identity_unanswered(p_current text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.inheritance(p_addresses jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.inherited_unread(p_cursors jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.inherited_unread(p_cursors jsonb, p_addresses jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_try_report() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.is_reload(p_difference text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.jump_rule_set(p_distance bigint, p_announce_ms bigint, p_user text, p_reason text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.jump_target(p_highest bigint) FROM PUBLIC;
@@ -2168,6 +2238,7 @@ REVOKE ALL ON FUNCTION core.restore_sequences(p_move boolean) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_state() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move boolean) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.sequence_guard() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.server_followed_until() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.take_event_log_turn() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;

@@ -16,7 +16,8 @@ typedef struct trilha_outbox_history {
   bool unchecked;                /* it may have gone back in time, and was not compared with the ledger since */
   bool has_messages;             /* only if `unchecked`; delivered ones count, because they can be sent again */
   bool erases;                   /* the installation has an erasure, or a type with a subject */
-  bool unrecorded_move;          /* it was moved as announced, and nothing was written since */
+  bool has_log;                  /* its database has an event log */
+  bool unrecorded_move;          /* this process should record its addresses, or an announced move */
   int64_t inherited_until_us;    /* in a copy, the messages written up to then are the original's; 0: it is no copy */
   int64_t server_us;             /* as in a lease */
   int64_t workers_without_ledger;
@@ -25,6 +26,11 @@ typedef struct trilha_outbox_history {
 /* For `erases`, a log in the same database is asked too if the outbox is unchecked, or with `asks_log`. */
 trilha_status trilha_outbox_history_read(trilha_outbox_store *store, bool asks_log, trilha_outbox_history *ret_history,
                                          trilha_error *err) TRILHA_MUST_USE;
+
+/* Records the addresses by which a consumer, a relay or the archiver reaches the log, unless they make it a copy. */
+trilha_status trilha_log_record_address(trilha_store *log, trilha_error *err) TRILHA_MUST_USE;
+/* The same once *due has passed, for a process that may outlive a run of the server without an error. */
+trilha_status trilha_log_keep_address(trilha_store *log, trilha_deadline *due, trilha_error *err) TRILHA_MUST_USE;
 
 static inline bool trilha_history_awaits_ledger(const trilha_outbox_history *history) {
   return history->unchecked && history->has_messages && history->erases;

@@ -28,9 +28,18 @@ typedef struct trilha_operator_operations {
   trilha_status (*clean_files)(trilha_store *log, trilha_outbox_store *outbox, bool scrub, trilha_error *err);
   /* Of whichever is not NULL, and borrowed from it. */
   trilha_database_address (*address)(trilha_store *log, trilha_outbox_store *outbox);
+  /* Likewise, for trilha_store_addresses(). May be NULL. */
+  const char *(*addresses)(trilha_store *log, trilha_outbox_store *outbox);
   /* Makes an idle handle that of another outbox in its database. After a failure, close it. May be NULL. */
   trilha_status (*switch_outbox)(trilha_outbox_store *store, const char *schema, trilha_error *err);
 } trilha_operator_operations;
+
+/* The addresses by which this process reaches the database of a log or an outbox, as a JSON array. The database tells a
+ * copy by them (sql/postgres/routines/core/addresses.sql). Absent on SQLite. */
+static inline trilha_text trilha_store_addresses(trilha_store *log, trilha_outbox_store *outbox) {
+  const trilha_operator_operations *op = log != NULL ? log->op->statements : outbox->op->statements;
+  return trilha_text_of(op->addresses == NULL ? NULL : op->addresses(log, outbox));
+}
 
 /* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays in
  * either file. With `scrub` it also overwrites the file's unused space, and writers wait while it reads the whole file.

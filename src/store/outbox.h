@@ -233,6 +233,7 @@ typedef struct trilha_beat_answer {
   bool drain; /* an operator asks the worker to drain */
   trilha_builds_work builds;
   bool has_backfill; /* one has not ended */
+  int64_t server_us; /* as in a lease */
 } trilha_beat_answer;
 
 typedef struct trilha_purge_batch {

@@ -61,15 +61,14 @@ typedef struct trilha_restore_operations {
   trilha_status (*set_jump)(trilha_restore_target target, const trilha_jump_change *change, trilha_error *err);
 } trilha_restore_operations;
 
-/* Whether a database is in a restore, or has a change of identity that nobody has answered. */
-static inline bool trilha_restore_is_open(const trilha_restore_state *state) {
-  return state->in_progress ||
-         (state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0);
+/* Whether its identity is not the recorded one, and nobody has answered that. */
+static inline bool trilha_restore_has_new_identity(const trilha_restore_state *state) {
+  return state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0;
 }
 
-/* Whether it has changed without `restore begin`, and into another than the one whose identity is `handled`. */
-static inline bool trilha_restore_is_unattended(const trilha_restore_state *state, const char *handled) {
-  return !state->in_progress && trilha_restore_is_open(state) && strcmp(state->current_identity, handled) != 0;
+/* Whether a database is in a restore, or has a change that nobody has answered. */
+static inline bool trilha_restore_is_open(const trilha_restore_state *state) {
+  return state->in_progress || state->is_copy || trilha_restore_has_new_identity(state);
 }
 
 /* Copies as many whole characters as fit, and a terminator. */

@@ -15,7 +15,7 @@ from support.stores import order
 FILES, EVENTS_A_FILE, ERASURES = 2, 100, 10
 SEALED = {"tipo": "pessoa.vista", "versao": "1.0.0", "descricao": "Seen.",
           "schema": {"type": "object", "properties": {"id": {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}}}}
-CONFIG = "keyring: file:keys\narchive: {to: cold, ids_days: 30}\n"
+CONFIG = "keyring: file:keys\nerasure_ledger: keys.erasures\narchive: {to: cold, ids_days: 30}\n"
 WORK = {"doctor": ("doctor",), "status": ("status",), "idle archive": ("archive", "run", "--yes"),
         "idle purge": ("dlq", "purge", "--resolved", "30d", "--yes"), "publish": ("publish", "--ndjson"),
         "consumer": ("consume", "--colony", "billing", "--type", "pedido.criado", "--type", "pedido.raro", "--once", "--shell", "cat >/dev/null")}

@@ -2,6 +2,7 @@
 const { writeFileSync } = require('node:fs');
 const { openBus } = require('/app/bindings/node');
 
+process.env.TRILHA_ERASURE_LEDGER = `${Date.now()}.erasures`;
 writeFileSync('type.yaml', `
 tipo: host.seen
 versao: 1.0.0

@@ -78,6 +78,7 @@ def test_commands_wait_also_when_they_find_their_work_done():
     sealed = {"type": "object", "properties": {"citizen": {"type": "string", "x-redacao": {"selar": {"titular": "/citizen"}}}}}
     store.write("sealed.json", json.dumps({**ORDER_TYPE, "tipo": "queixa.recebida", "schema": sealed}))
     store.write("complaint.json", '{"citizen": "maria"}')
+    store.write("trilha.yaml", "erasure_ledger: keys.erasures\n")
     erase = ("subject", "erase", "maria", "-r", "asked", "--yes", "-k", "file:keys")
     idle = (("subject", "rotate", "-k", "file:keys"), ("subject", "reapply", "-k", "file:keys"), ("log", "index"),
             ("outbox", "resend", "-d", "bus", "--lost", "-r", "test", "--yes", "-S", "billing"),

@@ -32,7 +32,8 @@ def test_sealed_fields_travel_sealed_open_only_with_a_grant_and_not_after_an_era
     assert is_readable_in("v1." + base64.b64encode(b"x" + json.dumps(ORDERS).encode()).decode())
     with Folder() as shared, Service(topic.settings(forward={"types": [TYPE]})) as publisher, \
             Service(topic.settings(consume={"colonies": ["*"]}), postgres=True) as receiver:
-        env = {"TRILHA_KEYRING": f"file:{shared.path}/keys", "TRILHA_KEY_DATABASE": f"sqlite:{shared.path}/keys.db"}
+        env = {"TRILHA_KEYRING": f"file:{shared.path}/keys", "TRILHA_KEY_DATABASE": f"sqlite:{shared.path}/keys.db",
+               "TRILHA_ERASURE_LEDGER": f"{shared.path}/keys.erasures"}
         publisher.ok("keyring", "add", f"{shared.path}/keys")
         assert shared.run("init", "--store", env["TRILHA_KEY_DATABASE"]).status == 0
         for service in (publisher, receiver):

@@ -1,5 +1,6 @@
 # release: a publisher and a consumer of the last release beside this version, with sealed fields.
 import json
+import shutil
 import uuid
 
 from release.deployment import TIMEOUT_S, Deployment, records
@@ -49,3 +50,20 @@ def roll(store, program, old):
             site.run("subject", "erase", subject, "--reason", "test", "--yes")
         replayed = records(site.run("events", "replay", "--type", "demand", "--colony", "open").stdout)
         assert [event["payload_estado"] for event in replayed] == 3 * ["apagado"] + 2 * ["completo"]
+
+
+def roll_back(program, old):
+    """The last release reads a ledger that has an id and a rejection, and leaves the rejected erasure alone."""
+    with Deployment("sqlite", program) as site:
+        site.variables["TRILHA_ERASURE_LEDGER"] = str(site.path / "ledger")
+        site.run("init")
+        site.run("registry", "apply", site.write("demand.json", json.dumps(TYPE)))
+        site.run("subject", "grant", "open", "--type", "demand", "--reason", "test")
+        site.run("publish", "--ndjson", stdin=line({"who": "ana"}) + line({"who": "bia"}))
+        shutil.copy(site.path / "trilha.db", site.path / "copy.db")
+        site.run("subject", "erase", "ana", "--reason", "test", "--yes", "--store", "sqlite:copy.db")
+        site.run("subject", "ledger", "--reject", "--reason", "a rehearsal")
+        site.run("subject", "erase", "bia", "--reason", "test", "--yes", program=old)
+        for each in (old, program):
+            replayed = records(site.run("events", "replay", "--type", "demand", "--colony", "open", program=each).stdout)
+            assert [event["payload_estado"] for event in replayed] == ["completo", "apagado"]

@@ -52,10 +52,40 @@ class Server:
         self.start_standby()
         self.promote()
 
-    def start_standby(self):
+    def restart(self):
+        self.control("crash")
+        self.control("resume")
+
+    def replace_files(self):
         self.control("crash")
         self.data.rename(tempfile.mkdtemp(dir=self.home))
         (self.home / "standby").rename(self.data)
+
+    def start_snapshot(self):
+        self.replace_files()
+        self.control("resume")
+
+    def upgrade(self):
+        """pg_upgrade into a new cluster, which then has the old one's address."""
+        programs = pathlib.Path(os.readlink(f"/proc/{(self.data / 'postmaster.pid').read_text().split()[0]}/exe")).parent
+        work, owner = self.data.parent, self.data.stat()
+        as_owner = {"user": owner.st_uid, "group": owner.st_gid} if os.getuid() == 0 else {}
+
+        def run(name, *words):
+            subprocess.run([programs / name, *words], cwd=work, env={"LC_ALL": "C.UTF-8"}, check=True, stdout=subprocess.DEVNULL, **as_owner)
+
+        run("pg_ctl", "-D", "data", "-m", "fast", "stop")
+        run("initdb", "-D", "new", "-U", "trilha_test", "-A", "trust", "-E", "UTF8", "--no-sync")
+        port = (work / "port").read_text().strip()
+        run("pg_upgrade", "-b", programs, "-B", programs, "-d", "data", "-D", "new", "-U", "trilha_test", "-p", port, "-P", port, "--no-sync")
+        for name in ("postgresql.conf", "pg_hba.conf"):
+            (self.data / name).replace(work / "new" / name)
+        self.data.rename(work / "old")
+        (work / "new").rename(self.data)
+        self.control("resume")
+
+    def start_standby(self):
+        self.replace_files()
         (self.data / "standby.signal").touch(mode=0o644)
         with open(self.data / "postgresql.auto.conf", "a", encoding="utf-8") as settings:
             settings.write("wal_retrieve_retry_interval = 10\n")
@@ -76,3 +106,11 @@ def refuse(database, functions):
 
 def enqueued(database, key, *before):
     return int(database.sql(*before, database.enqueue_sql("x", key=key).replace("SELECT", "SELECT aggregate_sequence FROM"))[0][0])
+
+
+def under_name(url, *hosts):
+    """The same server on loopback, under other host names. A name may have a port, which must be closed."""
+    parts = urllib.parse.urlsplit(url)
+    names, ports = zip(*((name, port or str(parts.port)) for name, _, port in (host.partition(":") for host in hosts)))
+    query = {"host": ",".join(names), "port": ",".join(ports), "hostaddr": ",".join(["127.0.0.1"] * len(hosts))}
+    return f"{parts.scheme}://{parts.netloc.rpartition('@')[0]}@{parts.path}?" + "&".join(filter(None, (parts.query, urllib.parse.urlencode(query))))

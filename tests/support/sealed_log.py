@@ -29,7 +29,7 @@ class Log:
 
     def __init__(self, scene, definition=None, template=True, **env):
         self.scene, self.db, self.folder = scene, scene.app, scene.folder
-        self.env = {"TRILHA_KEYRING": "file:keys", **env}
+        self.env = {"TRILHA_KEYRING": "file:keys", **({} if self.db.is_sqlite else {"TRILHA_ERASURE_LEDGER": "keys.erasures"}), **env}
         self.run("keyring", "add", "keys", "--kid", "one")
         self.run("init", template=template)
         kind = {"tipo": "demand", "versao": "1.0.0", "descricao": "A demand.", "schema": definition or schema()}

@@ -256,6 +256,11 @@ static trilha *open_with(const trilha_fixture *f, const char *keyring, bool reco
   trilha *handle = NULL;
   trilha_error err = {0};
   if (trilha_open(&options, &handle, &err) != TRILHA_OK) fail_msg("open: %s: %s", err.code, err.text);
+  char ledger[256];
+  snprintf(ledger, sizeof ledger, "%s/keys" TRILHA_LEDGER_SUFFIX, f->folder);
+  if (f->is_postgres && keyring != NULL)
+    assert_int_equal(trilha_sealing_configure(handle, &(trilha_sealing_options){.erasure_ledger = ledger}, &err),
+                     TRILHA_OK);
   return handle;
 }
 

@@ -3,6 +3,7 @@
 #ifndef TRILHA_TESTS_SUPPORT_STORE_FIXTURE_H
 #define TRILHA_TESTS_SUPPORT_STORE_FIXTURE_H
 
+#include "trilha/subject.h"
 #include "trilha/trilha.h"
 
 typedef struct trilha_fixture {

@@ -214,6 +214,7 @@ function keyringArguments(options: BusOptions): Pick<BusOptions, 'keyring' | 'ke
 export function erasureArguments(options: BusOptions): object | undefined {
   if (options.eventLog !== false) return undefined;
   const { keyring, keys } = keyringArguments(options);
+  if (!keyring && !keys && !process.env.TRILHA_ERASURE_LEDGER) return undefined;
   return {
     keyring: keyring ? String(keyring) : undefined,
     keys: keys ? String(keys) : undefined,

@@ -17,6 +17,7 @@ import {
   counterType,
   freshBus,
   gate,
+  nameLedger,
   onPostgres,
   publish,
   range,
@@ -395,10 +396,8 @@ if (onPostgres) {
     const types = [
       { tipo: 'demand', versao: '1.0.0', schema: { type: 'object', properties: { who: sealed, text: sealed } } },
     ];
-    // The store is a TEMPLATE copy, where opening sealed fields needs the erasure ledger. That is beside a keyring's file.
-    const keyFile = join(scratch, randomUUID());
-    writeFileSync(keyFile, KEYS, { mode: 0o600 });
-    const { bus, store } = await freshBus(t, { types, keys: undefined, keyring: `file:${keyFile}` });
+    nameLedger(t);
+    const { bus, store } = await freshBus(t, { types });
     await sql(
       store,
       "INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ('D-4', 'demand', 'test', 'test')",

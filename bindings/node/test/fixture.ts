@@ -110,6 +110,12 @@ export async function freshBus(
   return { bus, store, logged };
 }
 
+/** Names the erasure ledger until the test ends. On PostgreSQL there is no default. */
+export function nameLedger(t: TestContext, path = join(scratch, randomBytes(8).toString('hex'))): void {
+  process.env.TRILHA_ERASURE_LEDGER = path;
+  t.after(() => delete process.env.TRILHA_ERASURE_LEDGER);
+}
+
 export const publish = (bus: EventBus, tipo: string, n: number) =>
   bus.publicar({ tipo, origem: 'D-1', payload: { n } });
 export const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);

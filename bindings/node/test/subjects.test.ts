@@ -3,9 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { SubjectIncompleteError, openBus } from 'trilha';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { type BusOptions, SubjectIncompleteError, openBus } from 'trilha';
+import { EventBusModule } from 'trilha/nestjs';
+import { OutboxModule } from 'trilha/outbox/nestjs';
 import { enqueue } from './enqueue.js';
-import { KEYS, freshBus, scratch } from './fixture.js';
+import { KEYS, freshBus, freshOptions, nameLedger, onPostgres, scratch } from './fixture.js';
 import { PROGRAM } from './program.js';
 
 const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
@@ -14,6 +18,7 @@ const schema = { type: 'object', properties: { who: sealed, text: sealed, topic:
 test('an application reports, exports and erases a person', async (t) => {
   const folder = mkdtempSync(join(scratch, 'subjects-'));
   writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
+  if (onPostgres) nameLedger(t);
   const { bus, logged } = await freshBus(t, {
     keys: undefined,
     keyring: `file:${join(folder, 'keys')}`,
@@ -55,6 +60,7 @@ test('events of an outbox that no longer exists fail a request until their origi
   const keyFile = join(mkdtempSync(join(scratch, 'subjects-')), 'keys');
   writeFileSync(keyFile, `${KEYS}\n`, { mode: 0o600 });
   const types = [{ tipo: 'a', versao: '1.0.0', schema }];
+  nameLedger(t);
   const { bus } = await freshBus(t, { keys: undefined, keyring: `file:${keyFile}`, types });
   const aggregate = { tenant_id: 'acme', aggregate_type: 'order', aggregate_key: '1', aggregate_sequence: 1 };
   await bus.publicar({ tipo: 'a', origem: 'shop', ...aggregate, payload: { who: 4711 } });
@@ -92,7 +98,7 @@ test('an erasure that the database lost delays no publish', async (t) => {
   );
 });
 
-for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as const) {
+for (const given of onPostgres ? [] : (['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as const)) {
   test(`after a restore, a relay with ${given} sends no erased value`, async (t) => {
     const folder = mkdtempSync(join(scratch, 'ledger-'));
     const [keyFile, copy] = [join(folder, 'keys'), join(folder, 'copy.db')];
@@ -121,8 +127,7 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
       sources: [{ name: 'shop', store: url, schema: 'shop' }],
     });
 
-    if (given === 'keys') process.env.TRILHA_ERASURE_LEDGER = `${keyFile}.erasures`;
-    t.after(() => delete process.env.TRILHA_ERASURE_LEDGER);
+    if (given === 'keys') nameLedger(t, `${keyFile}.erasures`);
     const options = {
       log: { keyring },
       keyring: { keyring },
@@ -138,13 +143,47 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
     });
     t.after(() => restored.close());
     const sent: unknown[] = [];
-    const { done } = restored.startRelay({
-      url: `sqlite:${copy}`,
-      schema: 'shop',
-      once: true,
-      handlers: { mail: ({ payload }) => sent.push(payload.n) },
-    });
-    await (given === 'nothing' ? assert.rejects(done, { code: 'ERASURE_NOT_APPLIED' }) : done);
-    assert.deepEqual(sent, given === 'nothing' ? [] : [undefined, 4712]);
+    const relay = () =>
+      restored.startRelay({
+        url: `sqlite:${copy}`,
+        schema: 'shop',
+        once: true,
+        handlers: { mail: ({ payload }) => sent.push(payload.n) },
+      }).done;
+    // Only an erasure that the log has is certain to be this installation's.
+    if (given !== 'a log elsewhere') {
+      await assert.rejects(relay(), { code: 'ERASURE_NOT_APPLIED' });
+      assert.deepEqual(sent, []);
+      if (given === 'nothing') return;
+      run('subject', 'reapply', '--keyring', keyring, '--store', `sqlite:${copy}`);
+    }
+    await relay();
+    assert.deepEqual(sent, [undefined, 4712]);
+  });
+}
+
+for (const eventLog of onPostgres ? [true, false] : []) {
+  test(`an application ${eventLog ? 'with' : 'without'} a log starts only with the ledger of its database`, async (t) => {
+    const types = [{ tipo: 'a', versao: '1.0.0', schema }];
+    const { options, store } = await freshOptions({ types });
+    const ledgers = mkdtempSync(join(scratch, 'ledgers-'));
+    const start = async (bus: BusOptions) => {
+      const outbox = OutboxModule.register({ schema: 'shop', origin: 'shop', install: { routes: { a: 'mail' } }, relay: { handlers: { mail: () => undefined } } });
+      @Module({ imports: [EventBusModule.forRoot(bus), outbox] })
+      class AppModule {}
+      await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();
+    };
+    await assert.rejects(start(options), { code: 'ERASURE_LEDGER_MISSING' });
+    nameLedger(t, join(ledgers, 'other'));
+    await start({ ...options, store: (await freshOptions()).store });
+    nameLedger(t, join(ledgers, 'own'));
+    await start(options);
+
+    const later = eventLog ? { store, keys: KEYS } : { store, keys: KEYS, eventLog };
+    await start(later);
+    nameLedger(t, join(ledgers, 'other'));
+    await assert.rejects(start(later), { code: 'ERASURE_LEDGER_FOREIGN' });
+    delete process.env.TRILHA_ERASURE_LEDGER;
+    await assert.rejects(start(later), { code: 'ERASURE_LEDGER_MISSING', message: /TRILHA_ERASURE_LEDGER/ });
   });
 }

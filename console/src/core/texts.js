@@ -89,8 +89,8 @@ export const TEXTS = [
     'a credencial de serviço % não tem concessão para % no tenant %: `trilha service grant`, e depois %',
   ],
   [
-    "this database is a copy, and the message is its original's: `trilha restore acknowledge` sends it, and `trilha restore detach` deletes it",
-    'este banco é uma cópia, e a mensagem é do original: `trilha restore acknowledge` a envia, e `trilha restore detach` a exclui',
+    'this database looks like a copy, which has inherited the message. Is it production or a copy? Production, moved without loss: `trilha restore acknowledge --reason TEXT`. Production, restored from a backup: `trilha restore begin --reason TEXT`. A copy: stop its services, and run `trilha restore detach`',
+    'este banco parece uma cópia, que herdou a mensagem. É a produção ou uma cópia? Produção, movida sem perda: `trilha restore acknowledge --reason TEXT`. Produção, restaurada de um backup: `trilha restore begin --reason TEXT`. Uma cópia: pare seus serviços e execute `trilha restore detach`',
   ],
   [
     '% still delivers %: stop it, then `trilha outbox take` (`trilha outbox paths` lists what is held)',

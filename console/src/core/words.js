@@ -152,13 +152,13 @@ export function heldBecause(code) {
       return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
     case 'COPY_HELD':
       return t(
-        'This database is a copy, and the message is its original’s. “trilha restore acknowledge” sends it; in staging, “trilha restore detach” deletes it.',
-        'Este banco é uma cópia, e a mensagem é do original. “trilha restore acknowledge” a envia; em homologação, “trilha restore detach” a exclui.',
+        'This database looks like a copy, which has inherited the message. In production, “trilha restore acknowledge” sends it. In a copy, “trilha restore detach” deletes it.',
+        'Este banco parece uma cópia, que herdou a mensagem. Na produção, “trilha restore acknowledge” a envia. Em uma cópia, “trilha restore detach” a exclui.',
       );
     case 'ERASURE_NOT_APPLIED':
       return t(
-        'The database may have lost an erasure. Run “trilha subject reapply”.',
-        'O banco pode ter perdido um apagamento. Execute “trilha subject reapply”.',
+        'The database may lack erasures of the ledger. “trilha subject ledger” shows them, and how to go on.',
+        'Podem faltar no banco apagamentos do livro. “trilha subject ledger” os mostra, e como prosseguir.',
       );
     case 'DISPATCH_HELD':
       return t('A restore is in progress.', 'Há uma restauração em andamento.');

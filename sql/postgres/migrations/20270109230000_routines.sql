@@ -3,6 +3,119 @@
 -- Partition maintenance replaces routines too, under this lock.
 DO $$ BEGIN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END $$;
 
+-- source: core/address_confirm fc67400e03433ae8339032102e41b0c5221ce6dfefb99f57d6bb043558ba0d9f
+
+-- Records the addresses as this database's own. If they are new, the database has moved, and its former addresses are
+-- forgotten, because a copy may get one of them. Only for the owner. Locks core.known_address.
+CREATE OR REPLACE FUNCTION core.address_confirm(p_addresses jsonb, p_by_operator boolean) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    is_tunnel boolean;
+BEGIN
+    LOCK TABLE core.known_address IN SHARE ROW EXCLUSIVE MODE;
+    -- An operator may reach a copy through the same tunnel or socket, so that confirms only this run of the server.
+    is_tunnel := p_by_operator AND p_addresses ->> 0 ~ '^(localhost)?/' AND EXISTS (
+        SELECT FROM core.known_address a
+        JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+        WHERE a.address !~ '^(localhost)?/|^$');
+    IF core.address_is_new(p_addresses) THEN DELETE FROM core.known_address; END IF;
+    INSERT INTO core.known_address (database_id, address, server_started_at)
+    SELECT DISTINCT d.oid, CASE WHEN is_tunnel THEN '' ELSE a.address END, pg_postmaster_start_time()
+    FROM pg_database d, jsonb_array_elements_text(p_addresses) a (address)
+    WHERE d.datname = current_database()
+    ON CONFLICT (database_id, address) DO UPDATE
+    SET server_started_at = excluded.server_started_at;
+END
+$$;
+
+-- source: core/address_is_new 1f6cb4850fdd86561228c21b74cd8fb34cf95787d7e9dbf15aa088c46876e38d
+
+-- Whether the caller reaches the database by unknown addresses, on a run of its server that no known address has
+-- reached. A standby is no copy until it is promoted. With NULL, the caller gives no address. No locks.
+CREATE OR REPLACE FUNCTION core.address_is_new(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT (p_addresses IS NOT NULL AND NOT pg_is_in_recovery()
+        AND NOT bool_or(p_addresses ? a.address OR a.server_started_at = pg_postmaster_start_time())) IS TRUE
+    FROM core.known_address a
+    JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+$$;
+
+-- source: core/address_record 25a63a73e00d8e8ff55184adfb669cd792665aa6106d7adbe763dde0dbba363a
+
+-- What a consumer, a relay or the archiver records. Locks as core.address_confirm does.
+CREATE OR REPLACE FUNCTION core.address_record(p_addresses jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF core.address_is_unrecorded(p_addresses) THEN
+        PERFORM core.address_confirm(p_addresses, false);
+    END IF;
+END
+$$;
+
+-- source: core/archive_host 0a220a8f23238308be44b890899811d3eb865e08a521228d3e9790b4988888f0
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION core.archive_host() RETURNS jsonb
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    identity CONSTANT text := core.restore_identity();
+BEGIN
+    RETURN jsonb_strip_nulls(jsonb_build_object('system', substring(identity FROM 'system (-?\d+)'), 'timeline',
+        substring(identity FROM 'timeline (\d+)'), 'database', substring(identity FROM 'database \d+, table \d+'),
+        'port', current_setting('port'), 'directory',
+        (SELECT s.setting FROM pg_settings s WHERE s.name = 'data_directory'), 'started', (
+            SELECT extract(epoch FROM pg_postmaster_start_time())
+            WHERE has_function_privilege('pg_postmaster_start_time()', 'EXECUTE'))));
+END
+$$;
+
+-- Where a claim is made. What the server does not reveal is left out.
+CREATE OR REPLACE FUNCTION core.archive_host(p_addresses jsonb) RETURNS jsonb
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT jsonb_strip_nulls(jsonb_build_object('system', substring(i.identity FROM 'system (-?\d+)'), 'database',
+        substring(i.identity FROM 'database \d+, table \d+'), 'started', extract(epoch FROM pg_postmaster_start_time()),
+        'addresses', p_addresses))
+    FROM core.restore_identity() i (identity)
+$$;
+
+-- source: core/inheritance d7ad331c9452e51812492466b349be3db950ccfe92a8444cba8a0ad94cc9e713
+
+-- In a copy that nobody has answered, which events are the original's: those below first_own, and those stored before
+-- stored_before. No row: it is no such copy. Every writer records a change of identity, and jumps, before it numbers
+-- its event. A snapshot keeps its identity, and has inherited what is older than its server. No locks. Reads small
+-- tables.
+CREATE OR REPLACE FUNCTION core.inheritance(p_addresses jsonb)
+    RETURNS TABLE (first_own bigint, stored_before timestamptz)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on
+    SET jit = off AS $$
+DECLARE
+    announced CONSTANT boolean := (core.jump_rule_get()).announced_until IS NOT NULL;
+    elsewhere CONSTANT boolean := NOT announced AND core.address_is_new(p_addresses);
+    difference CONSTANT text := core.identity_difference(core.identity_known(), core.restore_identity());
+BEGIN
+    SELECT c.next_sequence
+    INTO first_own
+    FROM core.identity_change c
+    WHERE c.after_step >= (
+            SELECT max(s.id)
+            FROM core.restore_step s
+            WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
+        AND c.next_sequence IS NOT NULL
+        AND (elsewhere OR core.is_reload(core.identity_difference(c.previous, c.identity)))
+    ORDER BY c.generation DESC
+    LIMIT 1;
+    IF difference IS NOT NULL AND NOT announced THEN
+        -- A copy of an empty template is a new log.
+        IF elsewhere
+            OR (core.is_reload(difference) AND (difference <> 'database' OR core.newest_write() IS NOT NULL)) THEN
+            first_own := 9223372036854775807;
+        END IF;
+    END IF;
+    IF elsewhere THEN stored_before := core.server_followed_until(); END IF;
+    IF elsewhere OR first_own IS NOT NULL THEN RETURN NEXT; END IF;
+END
+$$;
+
 -- source: core/event_append 5338b8487cd728ec7a30467d5752d1dd9d86cee7a065b517aaaf99813a5562db
 
 -- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds
@@ -137,6 +250,50 @@ BEGIN
     END IF;
     unused := setval('core.event_log_wal_record', 0);
 END
+$$;
+
+-- source: core/inherited_unread de082c160d8006af2a1a983a5d4b76f50787da4828936dc325a28dc017de6451
+
+-- The cursors whose next event is inherited. p_cursors is a JSON array of [item, tipo, last_sequence]; without a type,
+-- the item is returned in any copy. The inheritance and the events are read in one snapshot.
+-- No locks. In a copy, it reads one entry of event_log_tipo_sequence_idx for each cursor.
+CREATE OR REPLACE FUNCTION core.inherited_unread(p_cursors jsonb, p_addresses jsonb) RETURNS SETOF bigint
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on
+    SET jit = off AS $$
+DECLARE
+    inherited record;
+BEGIN
+    SELECT i.* INTO inherited FROM core.inheritance(p_addresses) i;
+    IF NOT FOUND THEN RETURN; END IF;
+    RETURN QUERY
+        SELECT (c ->> 0)::bigint
+        FROM jsonb_array_elements(p_cursors) c
+        WHERE c ->> 1 IS NULL
+            OR (
+                SELECT e.sequence_number < inherited.first_own OR e.criado_em < inherited.stored_before
+                FROM core.event_position e
+                WHERE e.tipo = ANY (ARRAY[c ->> 1]) AND e.sequence_number > (c ->> 2)::bigint
+                ORDER BY e.tipo, e.sequence_number
+                LIMIT 1);
+END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION core.inherited_unread(p_cursors jsonb) RETURNS SETOF bigint
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT core.inherited_unread(p_cursors, NULL)
+$$;
+
+-- source: core/is_reload 4813c5abc72dcdc98db538937a2dca284b90a7392490ba7880abebcc037c25ef
+
+-- Whether a difference between two identities means that the rows were loaded into a new database. Two fresh clusters
+-- can give equal ids, so another system identifier does too, unless the rows kept their files. No locks.
+CREATE OR REPLACE FUNCTION core.is_reload(p_difference text) RETURNS boolean
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT (p_difference ~ 'database|table|all'
+        OR (p_difference ~ 'system' AND NOT EXISTS (
+            SELECT FROM core.step_writer w
+            JOIN core.restore_step s ON s.id = w.step AND s.xmin::text = w.written_by))) IS TRUE
 $$;
 
 -- source: core/lease_set_retry 029ba2a30fa2185f4887500db06db1eee758d3c12b4b424c488fae11272be5c3
@@ -353,6 +510,141 @@ BEGIN
         PERFORM setval('core.event_log_wal_record', 0);
     END IF;
     RETURN true;
+END
+$$;
+
+-- source: core/restore_apply 81a39f5a1f2ef4d0fabdbdc10ea56807654718c21a1a887737ca95be26a787e0
+
+-- Applies and records one step; the library has checked that it is allowed now. Only for the log's owner. Takes the
+-- append lock, under which every number of the log is given out. Consumers are held by taking their leases; they wait
+-- for them as for another process. 'started' with p_next NULL jumps as far as a failover would.
+CREATE OR REPLACE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    minimum bigint;
+    newest timestamptz;
+BEGIN
+    IF p_action = 'started' THEN
+        LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
+        -- A consumer that was working when the backup was taken did not crash, so it uses no attempt.
+        UPDATE core.consumer_lease l
+        SET holder = 'trilha restore', token = core.fencing_token_next(), working_token = NULL, running_sequence = NULL,
+            running_since = NULL,
+            expires_at = CASE
+                WHEN l.grupo LIKE 'live %' THEN '-infinity'
+                ELSE '9999-12-31 00:00:00+00'
+            END::timestamptz;
+        UPDATE core.dead_letter_lease
+        SET token = core.fencing_token_next(), expires_at = '-infinity', last_attempt = false;
+        newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), core.newest_write());
+    ELSIF p_action = 'finished' THEN
+        UPDATE core.consumer_lease SET expires_at = '-infinity' WHERE holder = 'trilha restore';
+        PERFORM core.identity_notice(false); -- a failover during the restore
+    END IF;
+    IF core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM core.restore_sequences(true);
+    IF p_action = 'started' AND p_next IS NULL THEN p_next := core.jump_target(core.partition_last_number()); END IF;
+    IF p_action IN ('started', 'finished') THEN
+        minimum := greatest(p_next, coalesce(pg_sequence_last_value('core.event_log_sequence_number_seq'), 0) + 1);
+        IF minimum > 1 THEN PERFORM core.event_log_jump(minimum); END IF;
+    END IF;
+    INSERT INTO core.restore_step (id, action, identity, next_sequence, newest_at, user_name)
+    VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM core.restore_step s), p_action, core.restore_identity(), minimum,
+        newest, p_user);
+    INSERT INTO core.step_writer (step, written_by)
+    SELECT s.id, s.xmin::text FROM core.restore_step s ORDER BY s.id DESC LIMIT 1;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.' || p_action, p_user,
+        jsonb_strip_nulls(jsonb_build_object('reason', p_reason, 'next_sequence', minimum::text)));
+END
+$$;
+
+-- source: core/server_followed_until 96288be58748b3fc9e9f46101b0f2fb47b811ea45086fe17150ff6b4ee4101a6
+
+-- Until when a server at another address received its original's writes. A replica may be promoted long after its
+-- start. If the server does not say when, everything counts as inherited. No locks.
+CREATE OR REPLACE FUNCTION core.server_followed_until() RETURNS timestamptz
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN greatest(pg_postmaster_start_time(), pg_last_xact_replay_timestamp());
+EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state THEN
+    RETURN '9999-12-31 00:00:00+00';
+END
+$$;
+
+-- source: core/address_is_unrecorded fed6335ad74eac92cb7bbc62fd8302f45ee07e629a2088dfb75193058b6bebc9
+
+-- Whether a delivering process should record its addresses: they are the first, or one is known, or they are a second
+-- name of a known run, or the move was announced. No locks.
+CREATE OR REPLACE FUNCTION core.address_is_unrecorded(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT EXISTS (
+            SELECT jsonb_array_elements_text(p_addresses) COLLATE "C"
+            EXCEPT
+            SELECT a.address
+            FROM core.known_address a
+            JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+            WHERE a.server_started_at = pg_postmaster_start_time())
+        AND NOT pg_is_in_recovery()
+        AND (NOT core.address_is_new(p_addresses) OR (core.jump_rule_get()).announced_until IS NOT NULL)
+$$;
+
+-- source: core/archive_kinship a73302f5e3037f59d795143312212d4fab10aefa3ea6484d08429b2a818a2d6d
+
+-- How this database relates to the archive's owner. detached: made a copy on purpose. same: this run of the server made
+-- the last claim. copy: an unanswered copy, unless it made that claim itself. successor: anything else. No locks.
+CREATE OR REPLACE FUNCTION core.archive_kinship(p_addresses jsonb) RETURNS text
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE
+        WHEN EXISTS (SELECT FROM core.copy_detached d WHERE d.archive_claim >= coalesce(c.confirmed, 0)) THEN 'detached'
+        WHEN c.host @> (h.here - 'addresses') THEN 'same'
+        WHEN c.host @> (h.here - 'started') THEN 'successor'
+        WHEN EXISTS (SELECT FROM core.inheritance(p_addresses)) THEN 'copy'
+        ELSE 'successor'
+    END
+    FROM core.archive_host(p_addresses) h (here)
+    LEFT JOIN (SELECT * FROM core.archive_claim k WHERE k.confirmed IS NOT NULL ORDER BY k.confirmed DESC LIMIT 1) c
+        ON true
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION core.archive_kinship() RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    here CONSTANT jsonb := core.archive_host();
+    was jsonb := (
+        SELECT c.host
+        FROM core.archive_claim c
+        WHERE c.confirmed IS NOT NULL
+        ORDER BY c.confirmed DESC
+        LIMIT 1);
+BEGIN
+    IF EXISTS (
+        SELECT FROM core.copy_detached d
+        WHERE d.archive_claim >= (SELECT coalesce(max(c.confirmed), 0) FROM core.archive_claim c)) THEN
+        RETURN 'detached';
+    END IF;
+    IF was IS NULL THEN
+        SELECT jsonb_build_object('system', substring(s.identity FROM 'system (-?\d+)'), 'database',
+            substring(s.identity FROM 'database \d+, table \d+'))
+        INTO was
+        FROM core.restore_step s
+        WHERE s.action IN ('installed', 'finished', 'acknowledged')
+        ORDER BY s.id DESC
+        LIMIT 1;
+    END IF;
+    RETURN CASE
+        WHEN here ->> 'system' <> was ->> 'system' OR here ->> 'database' <> was ->> 'database' THEN 'copy'
+        WHEN pg_is_in_recovery() OR (here ->> 'timeline')::bigint > (was ->> 'timeline')::bigint THEN 'successor'
+        WHEN (here ->> 'timeline')::bigint < (was ->> 'timeline')::bigint THEN 'copy'
+        WHEN here ->> 'started' = was ->> 'started' THEN 'same'
+        -- The port tells a copy from the original only for a role that may not see the data directory.
+        WHEN here ->> 'timeline' = was ->> 'timeline'
+            AND coalesce(here ->> 'directory' <> was ->> 'directory', here ->> 'port' <> was ->> 'port')
+            THEN 'copy'
+        ELSE 'successor'
+    END;
 END
 $$;
 

@@ -195,6 +195,45 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_address_confirm 539c22c64a3cfa087fdc03aaf28948dce000ff57899fd848793a6bd0543eb2d2
+
+-- Records the addresses as this database's own. If they are new, the database has moved, and its former addresses are
+-- forgotten, because a copy may get one of them. Only for the owner. Locks outbox_restore_step.
+CREATE OR REPLACE FUNCTION {{p}}outbox_address_confirm(p_addresses jsonb, p_by_operator boolean) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    is_tunnel boolean;
+BEGIN
+    LOCK TABLE {{p}}outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
+    -- This ends the hold of the processes at unknown addresses.
+    IF {{p}}outbox_address_is_new('[]') THEN PERFORM {{p}}outbox_wake_inherited(); END IF;
+    -- An operator may reach a copy through the same tunnel or socket, so that confirms only this run of the server.
+    is_tunnel := p_by_operator AND p_addresses ->> 0 ~ '^(localhost)?/' AND EXISTS (
+        SELECT FROM {{p}}outbox_known_address a
+        JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+        WHERE a.address !~ '^(localhost)?/|^$');
+    IF {{p}}outbox_address_is_new(p_addresses) THEN DELETE FROM {{p}}outbox_known_address; END IF;
+    INSERT INTO {{p}}outbox_known_address (database_id, address, server_started_at)
+    SELECT DISTINCT d.oid, CASE WHEN is_tunnel THEN '' ELSE a.address END, pg_postmaster_start_time()
+    FROM pg_database d, jsonb_array_elements_text(p_addresses) a (address)
+    WHERE d.datname = current_database()
+    ON CONFLICT (database_id, address) DO UPDATE
+    SET server_started_at = excluded.server_started_at;
+END
+$$;
+
+-- source: outbox/outbox_address_is_new 54d1853b223c6208c0e707630815a04990e2410d7c77584b6acf9c006e70dfe1
+
+-- Whether the caller reaches the database by unknown addresses, on a run of its server that no known address has
+-- reached. A standby is no copy until it is promoted. With NULL, the caller gives no address. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_new(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT (p_addresses IS NOT NULL AND NOT pg_is_in_recovery()
+        AND NOT bool_or(p_addresses ? a.address OR a.server_started_at = pg_postmaster_start_time())) IS TRUE
+    FROM {{p}}outbox_known_address a
+    JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+$$;
+
 -- source: outbox/outbox_claim_granted 76425fb20f97290b63153d553e4d9268116fc245d88f555c8a024e27d03f679a
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects
@@ -523,6 +562,135 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_history 4e0e8a0d66d7b51add890f9b25977cb983acebc8799afaa3131a7164907eee63
+
+-- What a relay must know of this database's past; store/history.h describes the columns. An epoch ends with each change
+-- of identity, and with each `restore begin`. No locks. Reads small tables, and one row each of the messages, the
+-- delayed messages and the erasures.
+CREATE OR REPLACE FUNCTION {{p}}outbox_history(p_addresses jsonb, OUT epoch text, OUT restoring boolean,
+    OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean, OUT has_log boolean,
+    OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+DECLARE
+    present CONSTANT text := {{p}}outbox_restore_identity();
+    answered CONSTANT bigint := (
+        SELECT max(s.id)
+        FROM {{p}}outbox_restore_step s
+        WHERE s.action IN ('installed', 'finished', 'acknowledged'));
+    unnoticed CONSTANT boolean := {{p}}outbox_identity_difference({{p}}outbox_identity_known(), present) IS NOT NULL;
+    -- A copy of an empty template is a new outbox.
+    changed CONSTANT boolean := unnoticed
+        OR EXISTS (
+            SELECT FROM {{p}}outbox_identity_change c
+            WHERE c.after_step >= answered
+                AND c.newest_at IS NOT NULL
+                AND (c.next_sequence IS NOT NULL
+                    OR {{p}}outbox_identity_difference(c.previous, c.identity) <> 'database'));
+    checked {{p}}outbox_ledger_check;
+BEGIN
+    SELECT c.* INTO checked FROM {{p}}outbox_ledger_check c;
+    epoch := concat_ws(', ', present,
+        'restore ' || (SELECT max(s.id) FROM {{p}}outbox_restore_step s WHERE s.action = 'started'));
+    restoring := EXISTS (SELECT FROM {{p}}outbox_restore_open);
+    unchecked := (changed OR restoring) AND checked.epoch IS DISTINCT FROM epoch;
+    IF unchecked THEN
+        has_messages := EXISTS (SELECT FROM {{p}}outbox_message) OR EXISTS (SELECT FROM {{p}}outbox_delayed);
+    END IF;
+    erases := checked.erases IS TRUE OR EXISTS (SELECT FROM {{p}}outbox_subject_erasure);
+    has_log := EXISTS (
+        SELECT FROM pg_class c
+        JOIN pg_namespace n ON n.oid = c.relnamespace
+        WHERE n.nspname = 'core' AND c.relname = 'subject_key');
+    IF changed OR {{p}}outbox_address_is_new(p_addresses) THEN
+        inherited_until_us := {{p}}outbox_to_us({{p}}outbox_inherited_until(p_addresses));
+    END IF;
+    unrecorded_move := {{p}}outbox_address_is_unrecorded(p_addresses)
+        OR (unnoticed AND ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL);
+    server_us := {{p}}outbox_to_us(pg_postmaster_start_time());
+    SELECT count(*)
+    INTO workers_without_ledger
+    FROM {{p}}outbox_worker w
+    WHERE w.expected_by >= clock_timestamp() AND w.has_ledger IS NOT TRUE;
+END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean,
+    OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint,
+    OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT * FROM {{p}}outbox_history(NULL)
+$$;
+
+-- source: outbox/outbox_inherited_until d910c07bf564726bdde47cdb6c8efb7458af126eb66bf08f43c66ef45d45aa99
+
+-- In a copy that nobody has answered, the time up to which its messages are the original's. NULL: it is no such copy.
+-- Every writer records a change of identity before it dates its message, so without a record all messages are
+-- inherited. A snapshot keeps its identity, and has inherited what is older than its server. No locks. Reads small
+-- tables.
+CREATE OR REPLACE FUNCTION {{p}}outbox_inherited_until(p_addresses jsonb) RETURNS timestamptz
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    announced CONSTANT boolean := ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL;
+    elsewhere CONSTANT boolean := NOT announced AND {{p}}outbox_address_is_new(p_addresses);
+    difference CONSTANT text :=
+        {{p}}outbox_identity_difference({{p}}outbox_identity_known(), {{p}}outbox_restore_identity());
+BEGIN
+    IF difference IS NOT NULL AND NOT announced THEN
+        -- A copy of an empty template is a new outbox.
+        IF elsewhere OR ({{p}}outbox_is_reload(difference) AND (difference <> 'database'
+            OR EXISTS (SELECT FROM {{p}}outbox_aggregate) OR EXISTS (SELECT FROM {{p}}outbox_delayed))) THEN
+            RETURN '9999-12-31 00:00:00+00';
+        END IF;
+    END IF;
+    RETURN greatest(CASE WHEN elsewhere THEN {{p}}outbox_server_followed_until() END, (
+        SELECT greatest(c.at - interval '1 us', c.newest_at)
+        FROM {{p}}outbox_identity_change c
+        WHERE c.after_step >= (
+                SELECT max(s.id)
+                FROM {{p}}outbox_restore_step s
+                WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
+            AND c.next_sequence IS NOT NULL
+            AND (elsewhere OR {{p}}outbox_is_reload({{p}}outbox_identity_difference(c.previous, c.identity)))
+        ORDER BY c.generation DESC, c.at
+        LIMIT 1));
+END
+$$;
+
+-- source: outbox/outbox_is_reload 2f24ed5af13c961b6999195b2e77148753d3d952f8f6c0ce22a70a45c67c5da2
+
+-- Whether a difference between two identities means that the rows were loaded into a new database. Two fresh clusters
+-- can give equal ids, so another system identifier does too, unless the rows kept their files. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_reload(p_difference text) RETURNS boolean
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT (p_difference ~ 'database|table|all'
+        OR (p_difference ~ 'system' AND NOT EXISTS (
+            SELECT FROM {{p}}outbox_step_writer w
+            JOIN {{p}}outbox_restore_step s ON s.id = w.step AND s.xmin::text = w.written_by))) IS TRUE
+$$;
+
+-- source: outbox/outbox_move_record 764ea3a6e8b8078f7e244fd4600b52b70b41915a05d57568239a5d664fc62030
+
+-- What a relay records of a move: its addresses, and an announced change of identity, which would count as a copy once
+-- the announcement has ended.
+CREATE OR REPLACE FUNCTION {{p}}outbox_move_record(p_addresses jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+    IF {{p}}outbox_address_is_unrecorded(p_addresses) THEN
+        PERFORM {{p}}outbox_address_confirm(p_addresses, false);
+    END IF;
+END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_move_record() RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+END
+$$;
+
 -- source: outbox/outbox_operate 1f10d06e17395a235347617b7fa35132baf92d3b69ebc038accb7214821581cc
 
 -- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have
@@ -693,6 +861,64 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_restore_apply 7aa19bcfb204e2ddff03d841397dae6c54296250a307aad4eccc1c06c5be5169
+
+-- Applies and records one step; the library has checked that it is allowed now. Only for the outbox's owner. Steps are
+-- serialised by the table's lock. Producers wait for nothing here. 'started' scans outbox_aggregate. The steps wake the
+-- lanes that a copy held, and read every lane for that. 'started' with p_next NULL jumps as far as a failover would.
+CREATE OR REPLACE FUNCTION {{p}}outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint,
+    p_grants text, p_destination text, p_unsettled bigint, p_missing bigint, p_highest bigint) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    minimum bigint;
+    newest timestamptz;
+    last_grant bigint;
+BEGIN
+    LOCK TABLE {{p}}outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
+    PERFORM {{p}}outbox_restore_sequences(true);
+    IF p_action = 'started' THEN
+        IF p_next IS NULL THEN p_next := {{p}}outbox_jump_target({{p}}outbox_last_jump()); END IF;
+        SELECT greatest(p_next, max(a.last_sequence) + 1), max(a.last_created_at)
+        INTO p_next, newest
+        FROM {{p}}outbox_aggregate a;
+        newest := coalesce((SELECT s.newest_at FROM {{p}}outbox_restore_state() s), newest);
+        SELECT max(c.id) INTO last_grant FROM {{p}}outbox_service_change c;
+    ELSIF p_action = 'finished' THEN
+        PERFORM {{p}}outbox_identity_notice(); -- a failover during the restore
+    END IF;
+    IF p_action IN ('started', 'finished') THEN
+        p_next := greatest(p_next, (SELECT max(c.next_sequence) FROM {{p}}outbox_identity_change c));
+        UPDATE {{p}}outbox_state s
+        SET dispatch_held = (p_action = 'started'), minimum_sequence = greatest(s.minimum_sequence, p_next)
+        WHERE s.id = 1
+        RETURNING s.minimum_sequence
+        INTO STRICT minimum;
+        UPDATE {{p}}outbox_lane
+        SET state = 'R', lease_owner = NULL, due_at = clock_timestamp()
+        WHERE state = 'L';
+    END IF;
+    IF p_action IN ('started', 'finished', 'acknowledged') THEN PERFORM {{p}}outbox_wake_inherited(); END IF;
+    IF p_action = 'finished' THEN
+        IF p_grants = 'revoke' THEN
+            LOCK TABLE {{p}}outbox_service_change IN SHARE ROW EXCLUSIVE MODE;
+            INSERT INTO {{p}}outbox_service_change
+                (action, credential, destination, tenant_id, company_id, operation, user_name, reason)
+            SELECT 'trilha.service-grant.revoked', g.credential, g.destination, g.tenant_id, g.company_id, g.operation,
+                p_user, p_reason
+            FROM {{p}}outbox_restore_grant g;
+        END IF;
+        PERFORM {{p}}outbox_hint();
+    END IF;
+    INSERT INTO {{p}}outbox_restore_step (id, action, identity, next_sequence, newest_at, last_grant, destination,
+        unsettled, missing, highest_sequence, grants, user_name, reason)
+    VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM {{p}}outbox_restore_step s), p_action,
+        {{p}}outbox_restore_identity(), minimum, newest, last_grant, p_destination, p_unsettled, p_missing, p_highest,
+        p_grants, p_user, p_reason);
+    INSERT INTO {{p}}outbox_step_writer (step, written_by)
+    SELECT s.id, s.xmin::text FROM {{p}}outbox_restore_step s ORDER BY s.id DESC LIMIT 1;
+END
+$$;
+
 -- source: outbox/outbox_route_search eb5ae523835c098ba1de9e2731cacdc30c5a4ae9d19b5dd11527016448c67b36
 
 -- Where a type goes by its patterns, or why it is refused. Called inside functions that have set their search path.
@@ -807,7 +1033,20 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_lanes 173fc70192289e30d6c04b3a2e0bdc5b1e7cda1ea557592817290270c7581068
+-- source: outbox/outbox_server_followed_until d5d05f94f3aea6539fc1ede2af7b7c9bd3cd67c6a93828ac5be2ce67e8959223
+
+-- Until when a server at another address received its original's writes. A replica may be promoted long after its
+-- start. If the server does not say when, everything counts as inherited. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_server_followed_until() RETURNS timestamptz
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN greatest(pg_postmaster_start_time(), pg_last_xact_replay_timestamp());
+EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state THEN
+    RETURN '9999-12-31 00:00:00+00';
+END
+$$;
+
+-- source: outbox/outbox_settle_lanes c2b5205c746ee1c75d4fbd16c4acf64199a287c455259dfcf208776eddb0ff6d
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
@@ -996,7 +1235,7 @@ BEGIN
                 -- this one goes on instead of waiting.
                 BEGIN
                     LOCK TABLE {{p}}outbox_restore_step IN ROW EXCLUSIVE MODE NOWAIT;
-                    IF {{p}}outbox_inherited_until() IS NOT NULL THEN asides := asides || i; END IF;
+                    IF {{p}}outbox_inherited_until('[]') IS NOT NULL THEN asides := asides || i; END IF;
                 EXCEPTION WHEN lock_not_available THEN NULL;
                 END;
                 CONTINUE;
@@ -1168,6 +1407,19 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_wake_inherited a320713bfc5535fe0e8c818446e15d3b230bf028a279ba289be4926541a928a7
+
+-- Wakes the lanes that a copy held. The caller has locked outbox_restore_step. Reads every lane.
+CREATE OR REPLACE FUNCTION {{p}}outbox_wake_inherited() RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+BEGIN
+    UPDATE {{p}}outbox_lane l
+    SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL
+    WHERE l.state = 'R' AND l.error_code = 'COPY_HELD';
+    IF FOUND THEN PERFORM {{p}}outbox_hint(); END IF;
+END
+$$;
+
 -- source: outbox/outbox_worker_build dccdaabf80d2c0304f27f648364673ac3545d7328f5e8c5e76ff5b0a65ff094b
 
 -- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
@@ -1200,4 +1452,21 @@ BEGIN
     END IF;
     RETURN 0;
 END
+$$;
+
+-- source: outbox/outbox_address_is_unrecorded 1ca813069a405c0c2afa3637132818103f89c069a4151059efb25361982c1ae5
+
+-- Whether a delivering process should record its addresses: they are the first, or one is known, or they are a second
+-- name of a known run, or the move was announced. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_unrecorded(p_addresses jsonb) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+    SELECT EXISTS (
+            SELECT jsonb_array_elements_text(p_addresses) COLLATE "C"
+            EXCEPT
+            SELECT a.address
+            FROM {{p}}outbox_known_address a
+            JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
+            WHERE a.server_started_at = pg_postmaster_start_time())
+        AND NOT pg_is_in_recovery()
+        AND (NOT {{p}}outbox_address_is_new(p_addresses) OR ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL)
 $$;

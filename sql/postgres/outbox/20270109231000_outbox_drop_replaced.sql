@@ -20,3 +20,5 @@ DROP FUNCTION {{p}}outbox_throttled_tenants(smallint, bigint, boolean, timestamp
     {{p}}outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb,
         bigint, bigint),
     {{p}}outbox_tenant_backlogs(text, bigint);
+-- Only other routines called it, and they now pass their caller's addresses.
+DROP FUNCTION {{p}}outbox_inherited_until();

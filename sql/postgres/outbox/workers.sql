@@ -3,7 +3,7 @@
 -- failed, $7 dead letters, $8 fenced; $9 what it holds; $10 its quota for one tenant, $11 whether each thread has that
 -- for itself; $12 its build, $13 whether its heartbeats are steady.
 SELECT b.drain, {{p}}outbox_worker_build($1::text, $12::text, $13::int8 <> 0), {{p}}outbox_backfill_is_due(),
-    {{p}}outbox_worker_quota_scope($1::text, $11::int8 <> 0)
+    pg_catalog.pg_postmaster_start_time(), {{p}}outbox_worker_quota_scope($1::text, $11::int8 <> 0)
 FROM {{p}}outbox_worker_beat($1::text, $2::text, $3::int8, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::text,
     $10::int8) b (drain);
 

@@ -285,14 +285,14 @@ FROM pg_catalog.inet_server_addr() a (address);
 
 -- name: place
 -- statement: reads
--- params: inode int
+-- params: inode int, addresses json
 -- row: first_event_id text, first_sequence int, location text, kinship text, token text, installed_at time,
 -- row: first_stored_at time
 -- $1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded
 -- location, and this database's kinship with the archive's owner; then the last claim's token, when the log was
 -- installed, and when its first event was stored, unless that is archived.
 -- No locks. Index: the tables' primary keys.
-SELECT f.event_id::text, f.sequence_number, c.location, core.archive_kinship(), c.token,
+SELECT f.event_id::text, f.sequence_number, c.location, core.archive_kinship($2::text::jsonb), c.token,
     (SELECT m.applied_at FROM core.trilha_migration m ORDER BY m.name LIMIT 1),
     (SELECT e.criado_em FROM core.event_log e WHERE e.sequence_number = f.sequence_number)
 FROM (SELECT $1::int8) one
@@ -316,10 +316,10 @@ WHERE c.token = $1::text;
 
 -- name: claim
 -- statement: writes
--- params: token text, location text, last_sequence int, inode int
+-- params: token text, location text, last_sequence int, inode int, addresses json
 -- $1 token, $2 location, $3 last sequence, $4 the inode number of the database's file. No locks.
 INSERT INTO core.archive_claim (token, location, last_sequence, host)
-SELECT $1::text, $2::text, $3::int8, core.archive_host()
+SELECT $1::text, $2::text, $3::int8, core.archive_host($5::text::jsonb)
 FROM (SELECT $4::int8) one;
 
 -- name: confirm_claim

@@ -38,10 +38,10 @@ SELECT max(c.last_sequence) FROM core.copy_detached c;
 
 -- name: log_inherited_unread
 -- statement: reads
--- params: cursors json
+-- params: cursors json, addresses json
 -- row: item int
 -- No locks. The function describes it.
-SELECT f.item FROM core.inherited_unread($1::text::jsonb) f (item);
+SELECT f.item FROM core.inherited_unread($1::text::jsonb, $2::text::jsonb) f (item);
 
 -- name: outbox_activity
 -- statement: reads

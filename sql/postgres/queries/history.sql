@@ -2,12 +2,13 @@
 
 -- name: history
 -- statement: reads
+-- params: addresses json
 -- row: epoch text, restoring bool, unchecked bool, has_messages bool, erases bool, has_log bool,
 -- row: inherited_until_us int, unrecorded_move bool, server_us int, workers_without_ledger int
 -- No locks.
 SELECT f.epoch, f.restoring::int::int8, f.unchecked::int::int8, f.has_messages::int::int8, f.erases::int::int8,
     f.has_log::int::int8, f.inherited_until_us, f.unrecorded_move::int::int8, f.server_us, f.workers_without_ledger
-FROM {{p}}outbox_history() f;
+FROM {{p}}outbox_history($1::text::jsonb) f;
 
 -- name: history_log_erases
 -- statement: reads
@@ -18,8 +19,22 @@ SELECT {{p}}outbox_log_erases($1::int8)::int::int8;
 
 -- name: history_record_move
 -- statement: writes, postgres only
+-- params: addresses json
+-- Once for each run of the server, it locks outbox_restore_step and reads every lane.
+SELECT FROM {{p}}outbox_move_record($1::text::jsonb) f;
+
+-- name: history_log_address_unrecorded
+-- statement: reads, postgres only
+-- params: addresses json
+-- row: unrecorded bool
 -- No locks.
-SELECT FROM {{p}}outbox_move_record() f;
+SELECT core.address_is_unrecorded($1::text::jsonb)::int::int8;
+
+-- name: history_log_address_record
+-- statement: writes, postgres only
+-- params: as history_log_address_unrecorded
+-- Locks core.known_address.
+SELECT FROM core.address_record($1::text::jsonb) f;
 
 -- name: history_ledger_checked
 -- statement: writes

@@ -11,22 +11,22 @@ WHERE c.relkind = 'r' AND (c.relname = 'outbox_migration' OR (c.relname = 'trilh
 ORDER BY 1 DESC, n.nspname;
 
 -- name: log_state
--- No locks.
-SELECT * FROM core.restore_state();
+-- No locks. $1 the caller's addresses.
+SELECT s.*, EXISTS (SELECT FROM core.inheritance($1::text::jsonb)) FROM core.restore_state() s;
 
 -- name: log_apply
--- Takes the append lock. $1 action, $2 user, $3 reason, $4 next sequence.
-SELECT core.restore_apply($1::text, $2::text, $3::text, $4::int8);
+-- Takes the append lock. $1 action, $2 user, $3 reason, $4 next sequence, $5 the caller's addresses.
+SELECT core.restore_apply($1::text, $2::text, $3::text, $4::int8), core.address_confirm($5::text::jsonb, true);
 
 -- name: outbox_state
--- No locks.
+-- No locks. As log_state.
 /* acknowledges nothing */
-SELECT * FROM {{p}}outbox_restore_state();
+SELECT s.*, {{p}}outbox_inherited_until($1::text::jsonb) IS NOT NULL FROM {{p}}outbox_restore_state() s;
 
 -- name: outbox_apply
--- Locks outbox_restore_step. As log_apply; $5 grants, $6 destination, $7 unsettled, $8 missing, $9 highest sequence.
-SELECT {{p}}outbox_restore_apply($1::text, $2::text, $3::text, $4::int8, $5::text, $6::text, $7::int8, $8::int8,
-    $9::int8);
+-- Locks outbox_restore_step. As log_apply; $6 grants, $7 destination, $8 unsettled, $9 missing, $10 highest sequence.
+SELECT {{p}}outbox_restore_apply($1::text, $2::text, $3::text, $4::int8, $6::text, $7::text, $8::int8, $9::int8,
+    $10::int8), {{p}}outbox_address_confirm($5::text::jsonb, true);
 
 -- name: log_rights
 -- No locks. The server checks the privilege when it starts the statement, and never calls the function.

@@ -63,6 +63,8 @@ static void check_location(trilha_doctor *d, bool configured) {
         "o arquivamento tem arquivos mais novos, com %lld eventos que faltam no log, como após uma restauração. Se uma "
         "cópia de testes os gravou, retire-os do arquivamento em vez de recuperá-los",
         (long long)newer);
+  } else if (strcmp(place.state, "copy") == 0) {
+    trilha_doctor_report_copy(d);
   } else if (cause->status != TRILHA_OK) {
     const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0 && !detached;
     fix_at(d, not_owner ? "archive adopt --take-over" : "archive run", "to", place.location);

@@ -41,6 +41,7 @@ typedef struct trilha_doctor {
   trilha_buffer extras[TRILHA_EXTRAS], extras_pt[TRILHA_EXTRAS]; /* likewise */
   size_t reported;                    /* findings of the running check; raise it to report nothing at all */
   trilha_error write_error;           /* why the log's database takes no writes, if a check found that */
+  trilha_buffer copies;               /* the URLs of the databases that were reported as copies */
   trilha_buffer unserved;             /* this outbox's destinations that are stalled or have no worker */
   trilha_buffer hung;                 /* those of them whose worker hangs */
   trilha_doctor_standings standings;  /* of this outbox */
@@ -68,6 +69,11 @@ bool trilha_doctor_may_be_lock(trilha_text code);
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
 /* The same for a call whose visitor may have run out of memory, which leaves `error` empty. */
 void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error);
+
+/* Drops the details of the next finding, and keeps the running check from being reported as passed. */
+void trilha_doctor_omit(trilha_doctor *d);
+/* Adds a URL to a list of terminated ones. False: it was there. */
+bool trilha_doctor_is_first(trilha_buffer *urls, const char *url);
 
 void trilha_doctor_clear_fix(trilha_doctor *d);
 /* Sets the fix to `trilha SUBCOMMAND` on the log or outbox that is being checked. Users' text goes through
@@ -196,10 +202,11 @@ void trilha_doctor_rights(trilha_doctor *d);
 void trilha_doctor_restore(trilha_doctor *d);
 void trilha_doctor_fix_restore_step(trilha_doctor *d, const char *step);
 /* holds.c */
-void trilha_doctor_fix_reapply(trilha_doctor *d);
-/* Reports an outbox's wait for the erasure ledger, and the workers that lack it. Returns what it read. */
-trilha_outbox_holds trilha_doctor_holds(trilha_doctor *d, const trilha_restore_state *state);
-void trilha_doctor_report_copy_held(trilha_doctor *d, const char *colonia, const char *types);
+void trilha_doctor_fix_on_log(trilha_doctor *d, const char *subcommand);
+/* Reports an outbox's wait for the erasure ledger, and the workers that lack it. */
+void trilha_doctor_holds(trilha_doctor *d, const trilha_restore_state *state);
+/* Once for each database, whichever check meets it first. */
+void trilha_doctor_report_copy(trilha_doctor *d);
 void trilha_doctor_counters(trilha_doctor *d);
 void trilha_doctor_growth(trilha_doctor *d);
 

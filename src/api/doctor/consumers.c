@@ -430,7 +430,7 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
         "%s está pausado. %lld {evento|eventos} de %s {espera|esperam}. Retome-o quando a pausa terminar", c->colonia,
         (long long)t->lag_events, types);
   } else if (t->condition == COPY_HELD) {
-    trilha_doctor_report_copy_held(d, c->colonia, types);
+    trilha_doctor_report_copy(d);
   } else if (t->condition == STANDING_BY) {
     report_standby(d, t, types);
   } else if (t->condition == STOPPED) {

@@ -129,6 +129,7 @@ static void walk_done(walk *w) {
   trilha_buffer_done(&w->d.fix);
   trilha_buffer_done(&w->d.unserved);
   trilha_buffer_done(&w->d.hung);
+  trilha_buffer_done(&w->d.copies);
   trilha_buffer_done(&w->databases);
   trilha_instances_free(w->read);
 }
@@ -141,11 +142,8 @@ static void enter(walk *w, const trilha_doctor_outbox *where) {
 }
 
 static void check_database_once(walk *w, const char *url) {
-  if (w->d.options->without_databases) return;
-  for (size_t at = 0; at < w->databases.size; at += strlen(w->databases.data + at) + 1)
-    if (strcmp(w->databases.data + at, url) == 0) return;
-  trilha_buffer_append(&w->databases, url, strlen(url) + 1);
-  trilha_doctor_database(&w->d, url);
+  if (!w->d.options->without_databases && trilha_doctor_is_first(&w->databases, url))
+    trilha_doctor_database(&w->d, url);
 }
 
 static void read_instances(walk *w) {

@@ -24,6 +24,18 @@ static void forget_details(trilha_doctor *d) {
   d->about = (trilha_finding_about){0};
 }
 
+void trilha_doctor_omit(trilha_doctor *d) {
+  forget_details(d);
+  d->reported++;
+}
+
+bool trilha_doctor_is_first(trilha_buffer *urls, const char *url) {
+  for (size_t at = 0; at < urls->size; at += strlen(urls->data + at) + 1)
+    if (strcmp(urls->data + at, url) == 0) return false;
+  trilha_buffer_append(urls, url, strlen(url) + 1);
+  return true;
+}
+
 /* Prints the first `size` bytes of a format, with its singular or plural forms. */
 static void add_inflected(trilha_buffer *out, const char *format, size_t size, bool plural, va_list arguments) {
   TRILHA_BUFFER_SCOPED chosen = {0};

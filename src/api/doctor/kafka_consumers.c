@@ -38,7 +38,7 @@ static void check_position(trilha_doctor *d, const trilha_consumer_state *c, con
                          "%s foi acrescentada, tem %lld registros, e %s nunca a leu. Inicie ou reinicie o consumidor",
                          c->tipo, (long long)c->lag_events, c->colonia);
   } else if (strcmp(h->problem, "COPY_HELD") == 0) {
-    trilha_doctor_report_copy_held(d, c->colonia, c->tipo);
+    trilha_doctor_report_copy(d);
   } else if (strcmp(h->problem, "KAFKA_GROUP_SHARED") == 0) {
     trilha_doctor_fix_configured(d, "errors explain KAFKA_GROUP_SHARED");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,

@@ -1,6 +1,7 @@
 /* doctor/lanes: the check of an outbox's blocked and late lanes, each with its last error and its tenant. */
 #include "base/arena.h"
 #include "base/clock.h"
+#include "base/copy_question.h"
 #include "doctor/check.h"
 #include "doctor/example.h"
 #include "doctor/outage.h"
@@ -407,25 +408,17 @@ static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *gro
   }
   d->about.kind = "lanes_held";
   if (trilha_text_is(group->code, "ERASURE_NOT_APPLIED")) {
-    trilha_doctor_fix_reapply(d);
+    trilha_doctor_fix_on_log(d, "subject ledger");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "messages to %.*s wait for the erasure ledger (ERASURE_NOT_APPLIED). Run `trilha subject "
-                         "reapply` with the keyring and the ledger",
-                         "mensagens para %.*s esperam o livro de apagamentos (ERASURE_NOT_APPLIED). Execute `trilha "
-                         "subject reapply` com o arquivo de chaves e o livro",
+                         "messages to %.*s wait, because the database may lack erasures of the ledger "
+                         "(ERASURE_NOT_APPLIED). " TRILHA_LEDGER_QUESTION,
+                         "mensagens para %.*s esperam, pois podem faltar no banco apagamentos do livro "
+                         "(ERASURE_NOT_APPLIED). " TRILHA_LEDGER_QUESTION_PT,
                          TEXT_ARGUMENTS(group->destination));
     return;
   }
   if (trilha_text_is(group->code, "COPY_HELD")) {
-    trilha_doctor_fix_restore_step(d, "restore acknowledge --reason 'nothing was lost'");
-    trilha_doctor_report(
-        d, TRILHA_FINDING_PROBLEM,
-        "this database is a copy, so inherited messages to %.*s wait (COPY_HELD). If it replaces the original and lost "
-        "nothing, run `trilha restore acknowledge --reason TEXT`. In staging, run `trilha restore detach` instead",
-        "este banco é uma cópia, e mensagens herdadas para %.*s esperam (COPY_HELD). Se ele substitui o original e "
-        "nada perdeu, execute `trilha restore acknowledge --reason TEXT`. Em homologação, execute `trilha restore "
-        "detach` em vez disto",
-        TEXT_ARGUMENTS(group->destination));
+    trilha_doctor_report_copy(d);
     return;
   }
   fix_for_tenant(d, "outbox lanes");

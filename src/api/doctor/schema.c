@@ -238,7 +238,7 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
 void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {0};
   if (!read_restore_state(d, &state)) return;
-  const trilha_outbox_holds holds = trilha_doctor_holds(d, &state);
+  trilha_doctor_holds(d, &state);
   if (state.unused_backup) {
     trilha_doctor_fix_restore_step(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(
@@ -259,14 +259,10 @@ void trilha_doctor_restore(trilha_doctor *d) {
                          "uma restauração começou em %s e retém toda entrega. Reconcilie cada destino (`trilha restore "
                          "status`) e conclua-a",
                          state.started_at);
+  } else if (state.is_copy) {
+    trilha_doctor_report_copy(d);
   } else if (state.identity_changed) {
     trilha_doctor_fix_restore_step(d, "restore begin --reason 'database restored'");
-    if (holds.is_copy)
-      trilha_doctor_evidence(d,
-                             "It is a copy, so the messages that it inherited wait (COPY_HELD). In staging, run only "
-                             "`trilha restore detach`: finishing or acknowledging a restore sends them",
-                             "É uma cópia, e as mensagens herdadas esperam (COPY_HELD). Em homologação, execute só "
-                             "`trilha restore detach`: concluir ou reconhecer uma restauração as envia");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "the database was restored, promoted or moved. What was written after %s may be lost. To "

@@ -1,6 +1,7 @@
 /* doctor/subjects: the keys of data subjects, and the erasure ledger. */
 #include <stdlib.h>
 
+#include "base/copy_question.h"
 #include "base/error.h"
 #include "doctor/check.h"
 #include "trilha/subject_data.h"
@@ -13,10 +14,10 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
                          "no erasure ledger is configured: set erasure_ledger in trilha.yaml",
                          "nenhum livro de apagamentos está configurado: defina erasure_ledger em trilha.yaml");
   } else if (s->ledger_pending != 0) {
-    trilha_doctor_fix(d, "subject reapply");
+    trilha_doctor_fix(d, "subject ledger");
     trilha_doctor_report(
-        d, TRILHA_FINDING_PROBLEM, "the database lacks %lld of the erasures in the ledger. Apply the ledger again",
-        "faltam no banco %lld dos apagamentos do livro. Reaplique o livro", (long long)s->ledger_pending);
+        d, TRILHA_FINDING_PROBLEM, "the database lacks %lld of the erasures in the ledger. " TRILHA_LEDGER_QUESTION,
+        "faltam no banco %lld dos apagamentos do livro. " TRILHA_LEDGER_QUESTION_PT, (long long)s->ledger_pending);
   } else if (s->erased_keys_kept != 0) {
     trilha_doctor_fix(d, "subject reapply");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
@@ -35,8 +36,8 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
         s->ledger, (long long)(s->erased - s->ledger_entries));
   } else if (strcmp(s->ledger_state, "foreign") == 0) {
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "the erasure ledger %s belongs to another installation: check erasure_ledger",
-                         "o livro de apagamentos %s é de outra instalação: confira erasure_ledger", s->ledger);
+                         "the erasure ledger %s is not this database's: check erasure_ledger",
+                         "o livro de apagamentos %s não é o deste banco: confira erasure_ledger", s->ledger);
   } else if (strcmp(s->ledger_state, "unreachable") == 0) {
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "the folder of the erasure ledger %s does not exist: mount it, or correct erasure_ledger",
@@ -119,7 +120,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     trilha_doctor_report_error(d, &error);
   } else if (!s.in_use) {
     check_lost_keys(d, &s); /* events recovered into a backup from before the first key */
-    if (s.ledger_pending != 0) check_ledger(d, &s);
+    if (s.ledger_state != NULL) check_ledger(d, &s);
     d->reported++;
   } else {
     if (s.missing_root != 0)

@@ -13,9 +13,10 @@
 /* How a relay whose handle has no log opens one, to apply the erasure ledger. Each text may be absent. */
 typedef struct trilha_hosted_erasures {
   const char *keyring;
-  trilha_text keys;     /* a keyring's content, in place of `keyring` */
-  const char *log_url;  /* used if the outbox's database has no log */
-  trilha_buffer ledger; /* its path or URL */
+  trilha_text keys;    /* a keyring's content, in place of `keyring` */
+  const char *log_url; /* used if the outbox's database has no log */
+  const char *named_ledger;
+  trilha_buffer ledger; /* that path or URL, or else the default of a log in SQLite */
 } trilha_hosted_erasures;
 
 typedef struct trilha_hosted {

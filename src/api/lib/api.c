@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "lib/handle.h"
+#include "redaction/subjects.h"
 #include "trilha/registry.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
@@ -154,21 +155,39 @@ trilha_status trilha_last_event_id(trilha *handle, char *out, trilha_error *erro
 
 /* --- registry --------------------------------------------------------------------------------------- */
 
-trilha_status trilha_registry_apply(trilha *handle, const trilha_type_version *versions, size_t count, bool dry_run,
-                                    trilha_text user, trilha_registry_result *ret_results, trilha_error *error) {
+static bool has_subject(const trilha_type_version *versions, size_t count) {
+  TRILHA_BUFFER_SCOPED kinds = {0};
+  for (size_t i = 0; i < count && kinds.size == 0; i++)
+    (void)!trilha_subject_kinds_add(&kinds, versions[i].schema, NULL);
+  return kinds.size != 0;
+}
+
+/* A type with a subject needs the erasure ledger, and the first one creates it. */
+static trilha_status apply_types(trilha *handle, const trilha_type_version *versions, size_t count, bool dry_run,
+                                 bool strict, trilha_text user, trilha_registry_result *ret_results,
+                                 trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
   if (versions == NULL && count != 0) return missing(error, "versions");
-  return trilha_registry_apply_versions(handle->registry, versions, count, dry_run, user, ret_results, error);
+  bool is_first = false;
+  if (!dry_run && has_subject(versions, count))
+    status = trilha_sealer_expect_subjects(handle->sealer, &is_first, error);
+  if (status != TRILHA_OK) return status;
+  status = (strict ? trilha_registry_apply_versions_strict : trilha_registry_apply_versions)(
+      handle->registry, versions, count, dry_run, user, ret_results, error);
+  if (status == TRILHA_OK && is_first) trilha_sealer_create_ledger(handle->sealer);
+  return status;
+}
+
+trilha_status trilha_registry_apply(trilha *handle, const trilha_type_version *versions, size_t count, bool dry_run,
+                                    trilha_text user, trilha_registry_result *ret_results, trilha_error *error) {
+  return apply_types(handle, versions, count, dry_run, false, user, ret_results, error);
 }
 
 trilha_status trilha_registry_apply_strict(trilha *handle, const trilha_type_version *versions, size_t count,
                                            bool dry_run, trilha_text user, trilha_registry_result *ret_results,
                                            trilha_error *error) {
-  trilha_status status = trilha_handle_check(handle, error);
-  if (status != TRILHA_OK) return status;
-  if (versions == NULL && count != 0) return missing(error, "versions");
-  return trilha_registry_apply_versions_strict(handle->registry, versions, count, dry_run, user, ret_results, error);
+  return apply_types(handle, versions, count, dry_run, true, user, ret_results, error);
 }
 
 trilha_status trilha_registry_deprecate(trilha *handle, trilha_text tipo, trilha_text versao, bool dry_run,

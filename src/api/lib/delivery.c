@@ -159,7 +159,8 @@ trilha_status trilha_reprocess_with(trilha *handle, trilha_text colonia, const i
                               .handler = handler,
                               .handler_nome = handler_nome,
                               .user = user};
-  return trilha_reprocess_rows(&r, &how, ret_reprocessed, error);
+  status = trilha_reprocess_rows(&r, &how, ret_reprocessed, error);
+  return status == TRILHA_OK ? trilha_reprocess_explain(&r, ret_reprocessed, error) : status;
 }
 
 trilha_status trilha_dead_letter_retry(trilha *handle, int64_t id, trilha_text user, trilha_text reason,

@@ -38,6 +38,9 @@ trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *o
 void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger);
 /* After a sweep: ends the outbox's wait for the ledger if it has all of its erasures. A failure leaves it waiting. */
 void trilha_handle_check_outbox(trilha *log, trilha_outbox *outbox);
+/* Before an erasure or a rejection: CONFLICT (COPY_HELD) if the log or an outbox of its database is in an unanswered
+ * copy. */
+trilha_status trilha_handle_refuse_copy(trilha *handle, trilha_error *err) TRILHA_MUST_USE;
 /* Feeds a new consumer from Kafka if the settings say so; frees it after an error. */
 trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer, trilha_consumer **ret_consumer,
                                  trilha_error *err) TRILHA_MUST_USE;

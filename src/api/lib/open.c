@@ -92,6 +92,8 @@ static bool may_be_sealed(void *sealer, trilha_text event_id) {
 
 static trilha_status attach_sealer(const trilha_options *options, trilha *handle, trilha_error *err) {
   const trilha_sealer_parts parts = {.log = handle->store,
+                                     .lookup = options->lookup,
+                                     .lookup_user = options->lookup_user,
                                      .eventlog = handle->log,
                                      .keyring = handle->keyring,
                                      .keyring_source = options->keyring,

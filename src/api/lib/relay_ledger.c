@@ -3,6 +3,7 @@
  *
  * After a change of the database, an installation that erases needs proof that nothing is lost. Without a change, only
  * proof of a loss holds delivery, so an ordinary start does not depend on the log or the ledger. */
+#include "base/copy_question.h"
 #include "base/error.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
@@ -14,6 +15,7 @@
 typedef struct comparison {
   trilha_outbox *outbox;
   trilha_outbox_history history; /* read first, so that a failover during the comparison voids its record */
+  bool starts;                   /* the relay has not compared before */
   bool erases;                   /* by the log or the ledger */
   bool is_behind;                /* the log or the outbox lacks an erasure */
   int64_t applied;
@@ -59,9 +61,8 @@ void trilha_handle_check_outbox(trilha *log, trilha_outbox *outbox) {
 static void compare_with_log(comparison *c, trilha *log) {
   trilha_ledger_check check = {0};
   int64_t pending = 0;
-  if (trilha_handle_check(log, &c->cause) != TRILHA_OK) return;
-  const trilha_status followed =
-      trilha_sealer_follow_ledger(log->sealer, user_of(log), c->history.unchecked, &c->applied, &check, &c->cause);
+  (void)!trilha_log_record_address(log->store, &(trilha_error){0}); /* by which an erasure tells a copy */
+  const trilha_status followed = trilha_sealer_follow_ledger(log->sealer, user_of(log), &c->applied, &check, &c->cause);
   c->erases = check.erases;
   c->is_behind = followed != TRILHA_OK && check.is_behind;
   if (followed == TRILHA_OK && !check.erases && c->history.erases)
@@ -102,29 +103,39 @@ static void sweep_others(trilha *log) {
 static trilha_status compare(comparison *c, const trilha_relay_ledger *ledger, bool *has_ledger, trilha_error *err) {
   trilha *log = ledger->log;
   const char *name = log != NULL ? trilha_sealer_ledger(log->sealer) : ledger->erasure_ledger;
-  if (!c->history.unchecked && !c->history.erases && log == NULL && !trilha_ledger_may_have_erasures(name))
-    return TRILHA_OK;
-  const trilha_status opened = log != NULL ? TRILHA_OK : ledger->open(ledger->user, &log, &c->cause);
-  if (opened != TRILHA_OK) trilha_error_set(&c->cause, opened, "LOG_NOT_OPEN", "the event log could not be opened");
-  if (opened == TRILHA_OK) compare_with_log(c, log);
-  bool has_all = c->cause.status == TRILHA_OK;
+  const bool is_unnamed = name == NULL || *name == '\0';
+  /* Only the log can tell whether a ledger is needed, and the outbox has asked one in its own database. */
+  const bool needs_log = is_unnamed ? c->starts && !c->history.has_log : trilha_ledger_may_have_erasures(name);
+  *has_ledger = !is_unnamed;
+  if (!c->history.unchecked && !c->history.erases && log == NULL && !needs_log) return TRILHA_OK;
+  trilha_status status =
+      log != NULL ? trilha_handle_check(log, &c->cause) : ledger->open(ledger->user, &log, &c->cause);
+  if (status != TRILHA_OK) trilha_error_set(&c->cause, status, "LOG_NOT_OPEN", "the event log could not be opened");
+  const bool is_open = status == TRILHA_OK;
+  status = is_open && c->starts ? trilha_sealer_start(log->sealer, err) : TRILHA_OK;
+  if (is_open && status == TRILHA_OK) compare_with_log(c, log);
+  bool has_all = status == TRILHA_OK && c->cause.status == TRILHA_OK;
   if (has_all && c->history.unchecked && c->erases) sweep_others(log);
   if (ledger->log == NULL) trilha_close(log);
-  *has_ledger = !trilha_ledger_is_lost(&c->cause);
+  if (status != TRILHA_OK) return status;
+  *has_ledger = !is_unnamed && !trilha_ledger_is_lost(&c->cause);
   if (!has_all && *has_ledger && !c->is_behind) has_all = compare_with_file(c, name);
-  const trilha_status status = record(c, has_all, err);
+  status = record(c, has_all, err);
   const bool waits = c->is_behind || (c->history.unchecked && (c->history.erases || c->erases));
   if (status != TRILHA_OK || has_all || !waits) return status;
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
-                          "the database %s an erasure: run `trilha subject reapply` with the keyring and the ledger. "
-                          "The relay could not apply it: %s",
-                          c->is_behind ? "lacks" : "has changed and may have lost", c->cause.text);
+  if (strcmp(c->cause.code, "ERASURE_NOT_APPLIED") == 0) return trilha_error_copy(err, &c->cause);
+  return trilha_error_set(
+      err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED", "%s. The relay could not apply the ledger: %s",
+      c->history.unchecked ? "the database has changed and may have lost an erasure: run `trilha subject reapply` with "
+                             "the keyring and the ledger"
+                           : "the ledger has erasures that this outbox lacks. " TRILHA_LEDGER_QUESTION,
+      c->cause.text);
 }
 
-static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbox_options *where, bool *has_ledger,
-                           trilha_error *err) {
+static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbox_options *where, bool starts,
+                           bool *has_ledger, trilha_error *err) {
   const trilha_outbox_options quiet = {.url = where->url, .schema = where->schema};
-  comparison c = {0};
+  comparison c = {.starts = starts};
   trilha_status status = trilha_outbox_open(&quiet, &c.outbox, err);
   if (status == TRILHA_OK) status = trilha_outbox_history_read(c.outbox->store, true, &c.history, err);
   if (status == TRILHA_OK) status = compare(&c, ledger, has_ledger, err);
@@ -134,7 +145,8 @@ static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbo
 }
 
 void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger) {
-  if (ledger->log != NULL && trilha_sealer_ledger(ledger->log->sealer) != NULL)
+  if (ledger->log != NULL &&
+      (trilha_sealer_ledger(ledger->log->sealer) != NULL || trilha_sealer_lacks_ledger(ledger->log->sealer)))
     trilha_relay_set_ledger(relay, ledger, true, apply);
   else if (ledger->open != NULL && ledger->log == NULL)
     trilha_relay_set_ledger(relay, ledger, ledger->erasure_ledger != NULL, apply);

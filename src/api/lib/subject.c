@@ -175,6 +175,7 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
   trilha_status status = read_request(handle, request, true, &own, error);
   if (status == TRILHA_OK) status = check_reason(own.reason, error);
   if (status == TRILHA_OK && ret_erasure != NULL) *ret_erasure = erasure;
+  if (status == TRILHA_OK && !own.dry_run) status = trilha_handle_refuse_copy(handle, error);
   if (status == TRILHA_OK) status = trilha_sealer_refuse_damaged(handle->sealer, &own, error);
   if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, false, &erasure, error);
   if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
@@ -191,8 +192,8 @@ trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t 
   int64_t unused = 0;
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sealer_reapply(handle->sealer, user_or_default(handle, user), false,
-                               ret_count == NULL ? &unused : ret_count, error);
+  return trilha_sealer_reapply(handle->sealer, user_or_default(handle, user), ret_count == NULL ? &unused : ret_count,
+                               error);
 }
 
 trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, trilha_text reason, int64_t *ret_count,
@@ -200,10 +201,25 @@ trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, tr
   int64_t unused = 0;
   trilha_status status = trilha_handle_check(handle, error);
   if (status == TRILHA_OK) status = check_reason(reason, error);
-  if (status == TRILHA_OK) status = trilha_sealer_start_ledger(handle->sealer, error);
   if (status != TRILHA_OK) return status;
   return trilha_sealer_rebuild_ledger(handle->sealer, user_or_default(handle, user), reason,
                                       ret_count == NULL ? &unused : ret_count, error);
+}
+
+trilha_status trilha_erasures_reject(trilha *handle, trilha_text user, trilha_text reason, int64_t *ret_count,
+                                     trilha_error *error) {
+  int64_t unused = 0;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status == TRILHA_OK) status = trilha_handle_refuse_copy(handle, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_reject(handle->sealer, user_or_default(handle, user), reason,
+                              ret_count == NULL ? &unused : ret_count, error);
+}
+
+trilha_status trilha_erasure_ledger_check(trilha *handle, trilha_error *error) {
+  const trilha_status status = trilha_handle_check(handle, error);
+  return status == TRILHA_OK ? trilha_sealer_start(handle->sealer, error) : status;
 }
 
 trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_subject_request *request, bool erases,

@@ -80,6 +80,7 @@ trilha_status trilha_subject_erase_all(trilha *handle, const trilha_subject_requ
   trilha_erasure erasure = {0};
   trilha_status status = trilha_handle_subject_request(handle, request, true, &own, error);
   if (status == TRILHA_OK && ret_erasure != NULL) *ret_erasure = erasure;
+  if (status == TRILHA_OK && !own.dry_run) status = trilha_handle_refuse_copy(handle, error);
   if (status == TRILHA_OK) status = open_sources(handle, scope, &o, error);
   if (status != TRILHA_OK) return status;
   status = trilha_person_erase(&o.parts, &own, &erasure, error);

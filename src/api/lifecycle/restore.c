@@ -41,8 +41,7 @@ static trilha_status read_state(trilha_restore *restore, trilha_restore_state *s
   memset(state, 0, sizeof *state);
   trilha_status status = restore->op->state(restore->target, state, err);
   state->erasures_applied = restore->erasures_applied;
-  state->identity_changed =
-      state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0;
+  state->identity_changed = state->is_copy || trilha_restore_has_new_identity(state);
   return status;
 }
 

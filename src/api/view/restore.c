@@ -16,6 +16,7 @@ void trilha_view_restore_state(trilha_buffer *out, const trilha_restore_state *s
     trilha_json_put_string(out, "next_sequence", NULL);
   trilha_json_put_number(out, "restored_grants", state->restored_grants);
   trilha_json_put_bool(out, "identity_changed", state->identity_changed);
+  trilha_json_put_bool(out, "is_copy", state->is_copy);
   add_unless_empty(out, "recorded_identity", state->recorded_identity);
   add_unless_empty(out, "current_identity", state->current_identity);
   trilha_json_put_number(out, "sequences_behind", state->sequences_behind);

@@ -47,8 +47,9 @@ trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place
   trilha_archive_records tail = {0};
   const trilha_statement_call file = trilha_sql_archive_database_file(keep_file, p);
   trilha_status status = trilha_archive_sql(a, file, trilha_archive_soon(), err);
-  const trilha_sql_archive_place_params inode = {.inode = p->inode};
-  const trilha_statement_call place = trilha_sql_archive_place(&inode, keep_place, p);
+  const trilha_sql_archive_place_params where = {.inode = p->inode,
+                                                 .addresses = trilha_store_addresses(a->store, NULL)};
+  const trilha_statement_call place = trilha_sql_archive_place(&where, keep_place, p);
   if (status == TRILHA_OK) status = trilha_archive_read_tail(a, &tail, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(a, place, trilha_archive_soon(), err);
   for (size_t i = 0; status == TRILHA_OK && i < tail.count; i++)
@@ -185,7 +186,8 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
       .token = trilha_text_of(token),
       .location = trilha_text_of(p->location),
       .last_sequence = claim->last > p->newest.last ? claim->last : p->newest.last,
-      .inode = p->inode};
+      .inode = p->inode,
+      .addresses = trilha_store_addresses(a->store, NULL)};
   const trilha_sql_archive_confirm_claim_params change = {
       .token = trilha_text_of(token),
       .previous_location = trilha_text_of(p->recorded),

@@ -5,6 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/copy_question.h"
+#include "store/history.h"
+
 typedef enum state { REFUSED, NEW, OWN, UNMARKED, MOVED } state;
 
 trilha_status trilha_archive_refuse_no_location(const char *option, trilha_error *err) {
@@ -21,19 +24,30 @@ trilha_status trilha_archive_refuse_slip(const trilha_archive_place *p, trilha_e
                           p->location, p->slip);
 }
 
+static bool is_copy_of_owner(const trilha_archive_place *p) {
+  return p->kinship == TRILHA_ARCHIVE_COPY && (p->marker == TRILHA_ARCHIVE_MARKER_KNOWN || p->newest.last != 0);
+}
+
+/* A server's database is a copy until somebody answers. A SQLite file is one until it takes the archive over. */
+static bool awaits_answer(const trilha_archive_place *p) {
+  return is_copy_of_owner(p) && p->inode == 0;
+}
+
 trilha_status trilha_archive_require_owner(const trilha_archive_place *p, trilha_error *err) {
   if (p->kinship == TRILHA_ARCHIVE_DETACHED)
     return trilha_error_set(
         err, TRILHA_CONFLICT, "ARCHIVE_NOT_OWNER",
         "this database is a detached copy, and only reads its original's archive; remove archive.to, or "
         "give it an empty location with `trilha archive adopt --to OTHER --allow-missing --yes`");
-  const bool has_archive = p->marker == TRILHA_ARCHIVE_MARKER_KNOWN || p->newest.last != 0;
+  if (awaits_answer(p))
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "ARCHIVE_NOT_OWNER",
+        "this database looks like a copy, and the archive %s is its original's. " TRILHA_COPY_QUESTION, p->location);
   const char *why = p->marker == TRILHA_ARCHIVE_MARKER_DAMAGED ? "has a damaged marker file, so its owner is unknown"
                     : p->marker == TRILHA_ARCHIVE_MARKER_AHEAD
                         ? "was last written by another copy of this database, or after the backup that this one is from"
-                    : has_archive && p->kinship == TRILHA_ARCHIVE_COPY
-                        ? "belongs to the database that this one was copied, restored, upgraded or moved from"
-                        : NULL;
+                    : is_copy_of_owner(p) ? "belongs to the file that this one was copied or restored from"
+                                          : NULL;
   if (why == NULL) return TRILHA_OK;
   return trilha_error_set(
       err, TRILHA_CONFLICT, "ARCHIVE_NOT_OWNER",
@@ -143,7 +157,10 @@ trilha_status trilha_archive_describe_place(trilha_archive *a, trilha_archive_lo
   snprintf(out->location, sizeof out->location, "%s", p.location);
   snprintf(out->recorded, sizeof out->recorded, "%s", p.recorded);
   snprintf(out->state, sizeof out->state, "%s",
-           p.kinship == TRILHA_ARCHIVE_DETACHED ? "detached" : names[status == TRILHA_OK ? found : REFUSED]);
+           p.kinship == TRILHA_ARCHIVE_DETACHED ? "detached"
+           : status == TRILHA_OK                ? names[found]
+           : awaits_answer(&p)                  ? "copy"
+                                                : names[REFUSED]);
   return status;
 }
 
@@ -188,7 +205,8 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   trilha_archive_claim claim = {.last = last, .user = user};
   state found = REFUSED;
   snprintf(p.location, sizeof p.location, "%s", location);
-  trilha_status status = decide(a, &p, job, &found, err);
+  trilha_status status = job->dry_run ? TRILHA_OK : trilha_log_record_address(a->store, err);
+  if (status == TRILHA_OK) status = decide(a, &p, job, &found, err);
   if (status != TRILHA_OK) return status;
   if (found == MOVED) return trilha_archive_follow_move(a, &p, job, user, err);
   if (strcmp(p.location, p.recorded) != 0) status = trilha_archive_verify_moved_strays(a, &p, job, false, err);

@@ -1,8 +1,8 @@
 /* archive/place: which location is this log's archive, and whether this database owns it. Private.
  *
  * A log is identified by the id of its first event. The archive's marker file names the log, and has a random token
- * that the owner stored in its database before it wrote the marker. The database also records where it ran. A copy of
- * the database therefore fails one of two tests: it runs elsewhere, or it lacks the owner's latest token. */
+ * that the owner stored in its database before it wrote the marker. A copy of the database therefore fails one of two
+ * tests: it is recognised as a copy, or it lacks the owner's latest token. */
 #ifndef TRILHA_ARCHIVE_PLACE_H
 #define TRILHA_ARCHIVE_PLACE_H
 
@@ -11,7 +11,7 @@
 
 typedef enum trilha_archive_kinship {
   TRILHA_ARCHIVE_SAME,      /* the server process or file that made the last claim */
-  TRILHA_ARCHIVE_SUCCESSOR, /* restarted, promoted or renamed; a copy that looks like that cannot be ruled out */
+  TRILHA_ARCHIVE_SUCCESSOR, /* restarted, promoted, moved or renamed; a copy that looks like that cannot be ruled out */
   TRILHA_ARCHIVE_COPY,
   TRILHA_ARCHIVE_DETACHED /* a copy for staging, which has not adopted a location of its own */
 } trilha_archive_kinship;

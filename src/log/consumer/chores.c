@@ -1,6 +1,7 @@
 /* consumer/chores: what the holder of a lease does besides delivering, and its watches (store/watcher.h). */
 #include "base/idle.h"
 #include "consumer/consumer_internal.h"
+#include "store/history.h"
 
 /* The intervals are multiples of each other, so that their questions share polls. */
 enum { EVENTS_MS = 200, REQUESTS_MS = 200, PAUSE_MS = 1000, RETRIES_MS = 5000 };
@@ -72,6 +73,7 @@ trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_error *err) {
   trilha_consumer_take_over(c); /* keeps its own file in place */
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status == TRILHA_OK) status = do_if_due(c, &c->chores.retries, recover_dead_letters, err);
+  if (status == TRILHA_OK && !c->options.once) status = trilha_log_keep_address(c->store, &c->chores.address_at, err);
   if (status != TRILHA_OK || !trilha_deadline_passed(c->chores.cursors_at)) return status;
   c->chores.cursors_at = trilha_deadline_in_ms(trilha_idle_poll_ms(CURSORS_MS));
   return trilha_consumer_check_cursors(c, err);

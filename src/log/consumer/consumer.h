@@ -98,6 +98,9 @@ typedef struct trilha_reprocess_how {
 } trilha_reprocess_how;
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,
                                     trilha_reprocessed *ret_reprocessed, trilha_error *err) TRILHA_MUST_USE;
+/* A copy's inherited dead letters stay pending. CONFLICT (COPY_HELD) if a run in a copy has found no others. */
+trilha_status trilha_reprocess_explain(const trilha_reprocessor *r, const trilha_reprocessed *done,
+                                       trilha_error *err) TRILHA_MUST_USE;
 
 /* Runs this process's subscriptions of the colony on one stored event; records the failure, or closes the dead letter.
  */

@@ -55,6 +55,7 @@ typedef struct trilha_concurrency {
 typedef struct trilha_chores {
   trilha_watch events, requests, pause, retries;
   trilha_deadline cursors_at; /* their next check */
+  trilha_deadline address_at; /* for trilha_log_keep_address() */
 } trilha_chores;
 
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
@@ -138,6 +139,9 @@ trilha_status trilha_consumer_check_cursors(trilha_consumer *c, trilha_error *er
 /* inherited.c: whether the database is a copy that nobody has answered, and c->positions are before an event of its
  * original. For a member of a Kafka group, only the first. */
 trilha_status trilha_consumer_has_inherited(const trilha_consumer *c, bool *ret_has, trilha_error *err);
+/* Whether a stored event is the original's. Without a type, whether the database is an unanswered copy at all. */
+trilha_status trilha_event_is_inherited(trilha_store *store, trilha_text tipo, int64_t sequence_number, bool *ret_is,
+                                        trilha_error *err) TRILHA_MUST_USE;
 /* CONFLICT (COPY_HELD). */
 trilha_status trilha_consumer_copy_held(trilha_error *err);
 /* Logs that error once, and returns when it has ended or the consumer is asked to stop. Call it without a lease. */

@@ -1,11 +1,13 @@
 /* consumer/inherited: in a copy of a database, a consumer waits instead of repeating its original's work.
  *
  * A consumer reads in order, so all its events are behind an inherited one. One that has none left goes on. */
+#include "base/copy_question.h"
 #include "base/error.h"
 #include "base/idle.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 #include "json/json.h"
+#include "store/history.h"
 #include "store/operator.h"
 
 enum { POLL_MS = 1000 };
@@ -20,7 +22,8 @@ static trilha_status visit_held(trilha_store *store, trilha_buffer *list, trilha
                                 void *user, trilha_error *err) {
   if (list->size == 0) return trilha_buffer_check(list, err);
   trilha_buffer_add_char(list, ']');
-  const trilha_sql_log_inherited_unread_params params = {.cursors = trilha_buffer_text(list)};
+  const trilha_sql_log_inherited_unread_params params = {.cursors = trilha_buffer_text(list),
+                                                         .addresses = trilha_store_addresses(store, NULL)};
   const trilha_status status = trilha_buffer_check(list, err);
   return status == TRILHA_OK
              ? trilha_statement_on_log(store, trilha_sql_log_inherited_unread(&params, visit, user), err)
@@ -38,14 +41,25 @@ trilha_status trilha_consumer_has_inherited(const trilha_consumer *c, bool *ret_
   for (size_t i = 0; c->feed == NULL && i < c->options.type_count; i++)
     add_cursor(&list, i, c->types[i], c->positions[i].last_sequence);
   *ret_has = false;
-  return visit_held(c->store, &list, note_held, ret_has, err);
+  const trilha_status status = trilha_log_record_address(c->store, err);
+  return status == TRILHA_OK ? visit_held(c->store, &list, note_held, ret_has, err) : status;
+}
+
+trilha_status trilha_event_is_inherited(trilha_store *store, trilha_text tipo, int64_t sequence_number, bool *ret_is,
+                                        trilha_error *err) {
+  TRILHA_BUFFER_SCOPED list = {0};
+  if (tipo.data == NULL)
+    trilha_buffer_add_string(&list, "[[0]");
+  else
+    add_cursor(&list, 0, tipo, sequence_number - 1);
+  *ret_is = false;
+  return visit_held(store, &list, note_held, ret_is, err);
 }
 
 trilha_status trilha_consumer_copy_held(trilha_error *err) {
-  return trilha_error_set(err, TRILHA_CONFLICT, "COPY_HELD",
-                          "this database is a copy, and its original handles the next events. If it replaces the "
-                          "original and lost nothing, run `trilha restore acknowledge --reason TEXT`. In staging, run "
-                          "`trilha restore detach` instead");
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "COPY_HELD",
+      "this database looks like a copy, so the events that it inherited wait. " TRILHA_COPY_QUESTION);
 }
 
 trilha_status trilha_consumer_wait_while_inherited(trilha_consumer *c, const trilha_error *why, trilha_error *err) {

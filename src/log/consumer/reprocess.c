@@ -76,6 +76,8 @@ typedef struct retry {
   const trilha_reprocess_how *how;
   trilha_reprocessed *done;
   bool wanted;
+  bool in_copy;                          /* so the event may be the original's, which retries it */
+  int64_t sequence_number;               /* of the event in this log */
   int64_t id, token, lease_ms, attempts; /* id 0: none was taken */
   unsigned char event_id[16];
   trilha_arena arena;
@@ -101,6 +103,7 @@ static trilha_status take_row(void *user, const trilha_dead_letter_row *row, tri
 static trilha_status load(void *user, const trilha_event_row *row, trilha_error *err) {
   retry *t = user;
   const trilha_status status = trilha_event_from_row(&t->arena, row, TRILHA_PAYLOAD_REDIGIDO, &t->event, err);
+  t->sequence_number = row->sequence_number;
   t->event.sequence_number = trilha_published_sequence(row);
   t->due.sealed = row->sealed;
   if (row->sealed.data != NULL && (t->due.sealed.data = trilha_arena_copy(&t->arena, row->sealed)) == NULL)
@@ -276,7 +279,12 @@ static trilha_status take_and_run(retry *t, holding *held, int64_t id, const tri
 static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_audit_row **audit, trilha_error *err) {
   trilha_consumer *consumer = t->how->consumer;
   const trilha_kafka_feed *kafka = consumer == NULL ? NULL : consumer->feed;
-  trilha_status status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
+  bool inherited = false;
+  trilha_status status = TRILHA_OK;
+  if (t->in_copy)
+    status = trilha_event_is_inherited(t->r->store, trilha_text_of(t->event.tipo), t->sequence_number, &inherited, err);
+  if (status != TRILHA_OK || inherited) return status;
+  status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
   if (status == TRILHA_OK && t->wanted && consumer != NULL && consumer->before_reprocess != NULL) {
     status = consumer->before_reprocess(consumer->before_reprocess_user, &t->event, err);
     t->wanted = !trilha_consumer_must_end(consumer);
@@ -303,14 +311,16 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   holding held;
   trilha_error unreadable = {0};
   atomic_bool skips_files = false;
-  trilha_status status = holding_begin(&held, r, how->lease_ms, err);
+  bool in_copy = false;
+  trilha_status status = trilha_event_is_inherited(r->store, (trilha_text){0}, 0, &in_copy, err);
+  if (status == TRILHA_OK) status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
     if (must_end(r, how)) {
       done->reason = "not finished in time";
       break;
     }
-    retry t = {.r = r, .how = how, .done = done, .lease_ms = held.lease_ms};
+    retry t = {.r = r, .how = how, .done = done, .in_copy = in_copy, .lease_ms = held.lease_ms};
     trilha_error own = {0};
     const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);
     status = trilha_bus_can_call(r->bus, how->colonia, &own);
@@ -356,6 +366,13 @@ trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_re
   return trilha_error_copy(err, &own);
 }
 
+trilha_status trilha_reprocess_explain(const trilha_reprocessor *r, const trilha_reprocessed *done, trilha_error *err) {
+  bool in_copy = false;
+  if (!trilha_text_is(trilha_text_of(done->reason), "nothing pending")) return TRILHA_OK;
+  const trilha_status status = trilha_event_is_inherited(r->store, (trilha_text){0}, 0, &in_copy, err);
+  return status == TRILHA_OK && in_copy ? trilha_consumer_copy_held(err) : status;
+}
+
 /* --- a whole colony --------------------------------------------------------------------------------------------- */
 
 static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsigned wait_ms, trilha_reprocessed *done,
@@ -370,7 +387,7 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
     if (status != TRILHA_OK) return status;
     if (finished) {
       if (done->reprocessados + done->failed == 0) done->reason = "nothing pending";
-      return TRILHA_OK;
+      return trilha_reprocess_explain(r, done, err);
     }
     /* A shutdown may have stopped the consumer that would answer, and it waits for this call. */
     const trilha_bus_phase phase = trilha_bus_phase_of(r->bus);
@@ -405,6 +422,7 @@ trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text c
     trilha_reprocess_how how = {.colonia = colonia, .types = types, .type_count = type_count, .audit = audit};
     how.until_drain = trilha_bus_phase_of(r->bus) == TRILHA_BUS_RUNNING; /* a shutdown hook may ask for a whole run */
     status = trilha_reprocess_rows(r, &how, ret_reprocessed, err);
+    if (status == TRILHA_OK) status = trilha_reprocess_explain(r, ret_reprocessed, err);
   }
   trilha_arena_done(&arena);
   if (status != TRILHA_OK || type_count != 0) return status;

@@ -328,6 +328,7 @@ static void wait_while_stalled(trilha_consumer *c) {
 
 static bool passes_by_itself(const trilha_error *error) {
   if (strcmp(error->code, "HANDLERS_STUCK") == 0) return false; /* only a new process gets its threads back */
+  if (strcmp(error->code, "ERASURE_LEDGER_FOREIGN") == 0) return false;
   return error->retriable || error->status == TRILHA_CONFLICT || error->status == TRILHA_UNAVAILABLE;
 }
 

@@ -8,6 +8,7 @@
 #include "base/idle.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
+#include "store/history.h"
 
 enum { LOOK_MS = 1000, LEASE_MS = 30000, RENEW_MS = 10000, STORE_MS = 10000 };
 
@@ -26,8 +27,9 @@ struct trilha_service {
   trilha_reprocessor r;
   char grupo[128]; /* "live HOLDER": of this handle alone */
   trilha_periodic task;
-  pthread_mutex_t mutex; /* guards what follows; never held across the store or a handler */
-  watched *first;        /* only grows: a colony is watched as long as the handle lives */
+  trilha_deadline address_at; /* the task's own, for trilha_log_keep_address() */
+  pthread_mutex_t mutex;      /* guards what follows; never held across the store or a handler */
+  watched *first;             /* only grows: a colony is watched as long as the handle lives */
 };
 
 static trilha_deadline soon(void) {
@@ -85,6 +87,7 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   const trilha_delivery_operations *op = s->r.store->delivery;
   int64_t request;
   trilha_status status = keep_lease(s, w, types, type_count, err);
+  if (status == TRILHA_OK) status = trilha_log_keep_address(s->r.store, &s->address_at, err);
   if (status == TRILHA_OK) status = show_running(s, w, err);
   if (status != TRILHA_OK || !trilha_watch_is_due(&w->requests)) return status;
   status = op->request_take(s->r.store, &w->lease, soon(), &request, err);

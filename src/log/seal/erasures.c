@@ -27,6 +27,7 @@ trilha_status trilha_erasures_open(trilha_erasures *list, trilha_sealer *sealer,
   trilha_status status = trilha_sealer_index_row(sealer, false, &list->index, err);
   list->store = trilha_key_name_format(&list->index.name);
   if (status == TRILHA_OK) status = trilha_sealer_copy_depth(sealer, &list->copy_depth, err);
+  if (status == TRILHA_OK) status = trilha_ledger_read_known_id(list, err);
   return status == TRILHA_OK ? trilha_sealer_key_store(sealer, &list->keys, err) : status;
 }
 
@@ -65,6 +66,11 @@ trilha_status trilha_erasures_add(trilha_erasures *list, const trilha_ledger_ent
 
 static trilha_status take_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
   trilha_erasures *list = user;
+  if (entry->ledger_id[0] != '\0') { /* merged ledgers have several */
+    if (list->first_id[0] == '\0') memcpy(list->first_id, entry->ledger_id, sizeof list->first_id);
+    list->has_known_id |= strcmp(entry->ledger_id, list->known_id) == 0;
+    return TRILHA_OK;
+  }
   const bool own = strcmp(entry->key_store, list->store.id) == 0; /* installations may share a ledger */
   list->has_foreign |= !own;
   list->has_header |= own && entry->is_header;

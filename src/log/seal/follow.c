@@ -1,19 +1,85 @@
 /* seal/follow: how a relay or a consumer keeps the database in step with the erasure ledger, without an operator. */
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/store_url.h"
 #include "seal/ledger.h"
 #include "store/restore.h"
 
-trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text user, bool changed, int64_t *ret_count,
-                                          trilha_ledger_check *ret_check, trilha_error *err) {
+/* The failovers and restores of the log and of a separate key database that no process has followed yet. Each database
+ * records those that were, in its state, so a change that stays unanswered is no reason to apply the ledger later. */
+typedef struct changes {
+  struct {
+    trilha_store *store;
+    char name[sizeof "followed " + sizeof(trilha_restore_state){0}.current_identity];
+  } items[2];
+  size_t count;
+  bool restoring;
+} changes;
+
+static trilha_status note_change(trilha_store *store, changes *found, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED followed = {0};
+  trilha_restore_state state = {0};
+  trilha_status status = store->op->restore->state((trilha_restore_target){.log = store}, &state, err);
+  found->restoring |= state.in_progress;
+  if (status != TRILHA_OK || state.in_progress || !trilha_restore_has_new_identity(&state)) return status;
+  char *name = found->items[found->count].name;
+  (void)snprintf(name, sizeof found->items->name, "followed %s", state.current_identity);
+  const trilha_sql_state_get_params params = {.name = trilha_text_of(name)};
+  status = trilha_statement_run(store, trilha_sql_state_get_into(&params, &followed), err);
+  if (followed.size == 0) found->items[found->count++].store = store;
+  return status;
+}
+
+/* A key database that cannot be read is left to the check of the ledger. */
+static trilha_status find_changes(trilha_sealer *sealer, changes *found, trilha_error *err) {
+  trilha_store *keys = NULL;
+  const trilha_status status = note_change(sealer->parts.log, found, err);
+  if (sealer->key_database != NULL && trilha_sealer_key_store(sealer, &keys, NULL) == TRILHA_OK)
+    (void)!note_change(keys, found, NULL);
+  return status;
+}
+
+/* A process that cannot record this leaves the change to the next one. */
+static void record_followed(const changes *found) {
+  for (size_t i = 0; i < found->count; i++) {
+    const trilha_sql_state_add_params params = {.name = trilha_text_of(found->items[i].name),
+                                                .value = TRILHA_TEXT("yes")};
+    (void)!trilha_statement_run(found->items[i].store, trilha_sql_state_add(&params), NULL);
+  }
+}
+
+static trilha_status follow(trilha_sealer *sealer, trilha_text user, const changes *noticed, int64_t *ret_count,
+                            trilha_ledger_check *ret_check, trilha_error *err) {
   trilha_error found = {0}, failure = {0};
   *ret_count = 0;
-  const trilha_status status = trilha_sealer_check_ledger(sealer, ret_check, &found);
-  if (sealer->ledger == NULL || !(ret_check->has_work || (changed && status == TRILHA_OK)))
-    return trilha_error_copy(err, &found);
+  trilha_status status = trilha_sealer_check_ledger(sealer, ret_check, &found);
+  const bool applies = sealer->ledger != NULL && (noticed->count != 0 ? ret_check->has_work || status == TRILHA_OK
+                                                                      : ret_check->is_detached && ret_check->has_work);
+  if (!applies && status == TRILHA_OK && ret_check->has_work) (void)!trilha_erasures_catch_up(sealer, user, NULL);
   /* A login that may not erase goes on if no erased value is back. */
-  if (trilha_sealer_reapply(sealer, user, true, ret_count, &failure) != TRILHA_OK)
-    return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &failure);
-  return status == TRILHA_OK ? TRILHA_OK : trilha_sealer_check_ledger(sealer, ret_check, err);
+  if (applies && trilha_sealer_reapply(sealer, user, ret_count, &failure) != TRILHA_OK && status != TRILHA_OK)
+    return trilha_error_copy(err, &failure);
+  status = applies && status != TRILHA_OK ? trilha_sealer_check_ledger(sealer, ret_check, err)
+                                          : trilha_error_copy(err, &found);
+  if (status == TRILHA_OK && (sealer->ledger != NULL || !ret_check->erases)) record_followed(noticed);
+  return status;
+}
+
+trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
+                                          trilha_ledger_check *ret_check, trilha_error *err) {
+  changes noticed = {0};
+  const trilha_status status = find_changes(sealer, &noticed, err);
+  return status == TRILHA_OK ? follow(sealer, user, &noticed, ret_count, ret_check, err) : status;
+}
+
+trilha_status trilha_ledger_refuse_unexplained(trilha_sealer *sealer, trilha_error *err) {
+  changes noticed = {0};
+  trilha_ledger_check check = {0};
+  const trilha_status status = find_changes(sealer, &noticed, err);
+  if (status != TRILHA_OK || noticed.count != 0) return status;
+  (void)!trilha_sealer_check_ledger(sealer, &check, &(trilha_error){0});
+  return check.is_behind && !check.is_detached ? trilha_ledger_refuse_unapplied(err) : TRILHA_OK;
 }
 
 void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count) {
@@ -38,42 +104,39 @@ static bool may_open(trilha_sealer *sealer, trilha_text colony) {
 
 trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text colony, trilha_error *err) {
   if (sealer == NULL || (sealer->ledger == NULL && sealer->parts.keyring == NULL)) return TRILHA_OK;
-  trilha_store *log = sealer->parts.log;
-  trilha_restore_state state = {0};
+  changes noticed = {0};
   trilha_ledger_check check = {0};
   trilha_error cause = {0};
   int64_t count = 0;
-  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, &cause);
+  trilha_status status = find_changes(sealer, &noticed, &cause);
   if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) return trilha_error_copy(err, &cause);
-  if (status != TRILHA_OK || state.in_progress) return TRILHA_OK;
-  pthread_mutex_lock(&sealer->mutex);
-  const bool changed = trilha_restore_is_unattended(&state, sealer->followed_identity);
-  const bool starts = !sealer->has_followed;
-  pthread_mutex_unlock(&sealer->mutex);
+  if (status != TRILHA_OK) return TRILHA_OK;
+  if (!atomic_load(&sealer->has_started)) status = trilha_sealer_start(sealer, err);
+  if (status == TRILHA_OK) atomic_store(&sealer->has_started, true);
+  if (status != TRILHA_OK || noticed.restoring) return status;
+  const bool changed = noticed.count != 0, starts = !atomic_load(&sealer->has_followed);
   /* A copied file keeps its identity, so only the ledger can show that it lacks an erasure. */
   if (!changed && !(starts && trilha_ledger_may_have_erasures(sealer->ledger) && may_open(sealer, colony)))
     return TRILHA_OK;
-  status = trilha_sealer_follow_ledger(sealer, colony, changed, &count, &check, &cause);
+  status = follow(sealer, colony, &noticed, &count, &check, &cause);
   trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, count);
   if (status == TRILHA_OK) {
-    pthread_mutex_lock(&sealer->mutex);
-    sealer->has_followed = true;
-    memcpy(sealer->followed_identity, state.current_identity, sizeof sealer->followed_identity);
-    pthread_mutex_unlock(&sealer->mutex);
+    atomic_store(&sealer->has_followed, true);
     return TRILHA_OK;
   }
   const bool has_nothing_sealed = trilha_ledger_is_lost(&cause) && !check.has_keys;
   if (!(changed || check.is_behind) || has_nothing_sealed || !may_open(sealer, colony)) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
-                          "this consumer opens sealed fields, and the database may have lost an erasure: run %s with "
-                          "the keyring and the ledger. It could not apply the ledger itself: %s",
-                          changed ? "`trilha restore acknowledge`" : "`trilha subject reapply`", cause.text);
+  if (!changed) return trilha_error_copy(err, &cause);
+  return trilha_error_set(
+      err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
+      "this consumer opens sealed fields, and the database may have lost an erasure: run `trilha "
+      "restore acknowledge` with the keyring and the ledger. It could not apply the ledger itself: %s",
+      cause.text);
 }
 
 /* --- the ledger without its log ---------------------------------------------------------------------------- */
 
 typedef struct listing {
-  trilha_json_reader *reader;
   trilha_buffer *json;
   size_t entries, erasures;
 } listing;
@@ -88,37 +151,22 @@ static void add_erasure(listing *l, const trilha_ledger_entry *entry, bool of_me
   trilha_buffer_add_char(l->json, ']');
 }
 
-/* The lines of a detached copy are not production's. */
-static trilha_status list_line(void *user, int64_t position, trilha_text line, bool whole, trilha_error *err) {
+static trilha_status list_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
   listing *l = user;
-  trilha_ledger_entry entry;
-  if (line.size == 0) return TRILHA_OK;
-  const trilha_status status = trilha_ledger_parse(l->reader, line, &entry);
-  if (status != TRILHA_OK || entry.copy_depth != 0) return status;
   l->entries++;
-  if (!entry.is_header) add_erasure(l, &entry, false);
-  if (!entry.is_header && entry.mention.size != 0) add_erasure(l, &entry, true);
+  if (!entry->is_header) add_erasure(l, entry, false);
+  if (!entry->is_header && entry->mention.size != 0) add_erasure(l, entry, true);
   return TRILHA_OK;
 }
 
 bool trilha_ledger_list_erasures(const char *ledger, trilha_buffer *json) {
   listing l = {.json = json};
-  bool exists = false;
+  trilha_ledger_reading reading = {.visit = list_entry, .user = &l, .of_original = true};
   if (ledger == NULL || trilha_store_url_kind(trilha_text_of(ledger)) != TRILHA_STORE_KIND_UNKNOWN) return false;
-  if (trilha_json_reader_new(&l.reader, NULL) != TRILHA_OK) return false;
+  trilha_sealer without_log = {.ledger = strdup(ledger)};
   trilha_buffer_add_char(json, '[');
-  const trilha_status status = trilha_ledger_file_read(ledger, 0, list_line, &l, &exists, NULL);
+  const bool is_read = without_log.ledger != NULL && trilha_ledger_read(&without_log, &reading, NULL) == TRILHA_OK;
   trilha_buffer_add_char(json, ']');
-  trilha_json_reader_free(l.reader);
-  return status == TRILHA_OK && l.entries != 0 && json->failed == TRILHA_OK;
-}
-
-trilha_status trilha_sealer_start_ledger(trilha_sealer *sealer, trilha_error *err) {
-  trilha_ledger_check check;
-  trilha_error found = {0};
-  trilha_key_row index;
-  if (sealer->ledger == NULL || sealer->parts.keyring == NULL) return TRILHA_OK;
-  const bool is_missing =
-      trilha_sealer_check_ledger(sealer, &check, &found) != TRILHA_OK && trilha_ledger_is_lost(&found);
-  return is_missing && !check.has_keys ? trilha_sealer_index_row(sealer, true, &index, err) : TRILHA_OK;
+  free(without_log.ledger);
+  return is_read && !reading.cut && l.entries != 0 && json->failed == TRILHA_OK;
 }

@@ -155,11 +155,7 @@ trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err
     return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_DAMAGED",
                             "the key of subject %s does not unwrap: restore its row, or use the keyring that made it",
                             name.subject);
-  if (key->unapplied)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
-                            "the ledger has an erasure of subject %s that the key store lacks: run `trilha subject "
-                            "reapply`",
-                            name.subject);
+  if (key->unapplied) return trilha_ledger_refuse_unapplied(err);
   return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_MISSING",
                           "the key store has no key %s of subject %s, and no erasure of it: restore a newer backup of "
                           "the key store",

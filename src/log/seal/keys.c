@@ -52,15 +52,6 @@ static trilha_status check_ledger(trilha_sealer *sealer, check *c, trilha_error 
     trilha_buffer_clear(&c->tail);
     reading.after = c->applied;
     status = trilha_ledger_read(sealer, &reading, err);
-    if (status == TRILHA_OK && c->applied.digest != 0 && !reading.continued &&
-        !atomic_exchange(&sealer->ledger_differs, true)) {
-      trilha_fields fields = {0};
-      trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
-      trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_differs",
-                  "erasures are written to another ledger than this process has, so it would not notice one "
-                  "that a failover loses: give it the same erasure_ledger",
-                  &fields);
-    }
   }
   trilha_items_sort(&c->tail, sizeof(tail_entry));
   c->to = reading.last;
@@ -183,6 +174,7 @@ static trilha_status load_index(trilha_sealer *sealer, bool create, trilha_error
   trilha_key_row row;
   trilha_subject_key key;
   trilha_status status = trilha_sealer_need_keyring(sealer, err);
+  if (status == TRILHA_OK) status = trilha_sealer_start(sealer, err);
   if (status == TRILHA_OK) status = trilha_sealer_index_row(sealer, create, &row, err);
   if (status != TRILHA_OK || row.wrapped[0] == '\0') return status;
   status = trilha_key_unwrap(sealer->parts.keyring, &aead, &row, &key, err);
@@ -362,6 +354,7 @@ trilha_status trilha_key_shred_if_covered(trilha_subject_key *key, int64_t enque
   if (enqueued_us == 0 || key->erased_ms == 0 || key->state == TRILHA_KEY_SHREDDED ||
       enqueued_us / 1000 > key->erased_ms + TRILHA_ERASURE_SKEW_MS)
     return TRILHA_OK;
+  if (key->unapplied) return trilha_ledger_refuse_unapplied(err);
   memcpy(key->name.id, key->erased_id, sizeof key->name.id);
   key->state = TRILHA_KEY_SHREDDED;
   const trilha_status status = trilha_seal_random(key->secret, sizeof key->secret, err);

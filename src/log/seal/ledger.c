@@ -12,15 +12,18 @@
 #include "base/store_url.h"
 
 #define FORMAT       "trilha-erasures/2"
+#define REJECTS      "rejects"
 #define LINES_A_PAGE 5000
 #define QUOTED_(x)   #x
 #define QUOTED(x)    QUOTED_(x)
 
 trilha_status trilha_ledger_need(const trilha_sealer *sealer, trilha_error *err) {
   if (sealer->ledger != NULL) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
-                          "no erasure ledger is configured, so a restore undoes erasures: set erasure_ledger "
-                          "(TRILHA_ERASURE_LEDGER), or give the keyring file that it lies beside");
+  return trilha_error_set(
+      err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
+      "no erasure ledger is named, so a restore or a failover would undo erasures: give every process "
+      "the same erasure_ledger (TRILHA_ERASURE_LEDGER), a file on a shared volume or the URL of "
+      "another database. If a file KEYRING" TRILHA_LEDGER_SUFFIX " lies beside the keyring, that is the ledger");
 }
 
 /* --- lines ------------------------------------------------------------------------------------------------- */
@@ -45,6 +48,16 @@ static bool parse_mention(const trilha_json_value *object, trilha_mention *ret_m
   return ret_mention->size == 0 ? digest.data == NULL : trilha_subject_id_parse(digest, ret_mention->digest);
 }
 
+static bool parse_header(const trilha_json_value *object, trilha_ledger_entry *header) {
+  const trilha_text id = trilha_json_member_string(object, "ledger_id");
+  header->rejects = trilha_json_member_string(object, REJECTS).data != NULL;
+  if (header->rejects && !trilha_key_name_parse(trilha_json_member_string(object, "titular_id"),
+                                                trilha_json_member_string(object, "key_id"), &header->name))
+    return false;
+  return (id.data == NULL || copy_id(id, header->ledger_id)) &&
+         copy_id(trilha_json_member_string(object, "of"), header->key_store);
+}
+
 trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *ret_entry) {
   static const char bom[] = "\xEF\xBB\xBF";
   const trilha_json_document *document = NULL;
@@ -62,9 +75,7 @@ trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, 
                                      .log_since = trilha_json_member_string(object, "log_since")};
   if (!parse_number(trilha_json_member_string(object, "copy_depth"), &ret_entry->copy_depth)) return TRILHA_INVALID;
   if (ret_entry->is_header)
-    return trilha_text_is(format, FORMAT) && copy_id(trilha_json_member_string(object, "of"), ret_entry->key_store)
-               ? TRILHA_OK
-               : TRILHA_INVALID;
+    return trilha_text_is(format, FORMAT) && parse_header(object, ret_entry) ? TRILHA_OK : TRILHA_INVALID;
   const bool of_copy = ret_entry->copy_depth != 0;
   const bool ok =
       trilha_key_name_parse(trilha_json_member_string(object, of_copy ? "copy_titular_id" : "titular_id"),
@@ -102,6 +113,8 @@ void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry
     trilha_buffer_add_format(lines, ",\"mention\":\"%s\",\"mention_size\":\"%" PRId64 "\"", digest,
                              entry->mention.size);
   }
+  if (entry->rejects) add_member(lines, REJECTS, TRILHA_TEXT("erasure"));
+  if (entry->ledger_id[0] != '\0') add_member(lines, "ledger_id", trilha_text_of(entry->ledger_id));
   add_member(lines, "log_since", entry->log_since);
   add_member(lines, "kid", entry->kid);
   add_member(lines, "wrapped", entry->wrapped);
@@ -233,7 +246,44 @@ typedef struct scan {
   trilha_json_reader *reader;
   bool seeks_mark;    /* the next line must be reading->after */
   int64_t copy_depth; /* of this key store; -1 until a line needs it */
+  /* A rejection follows its erasure, so the scan stops at the first erasure, and looks ahead for them. */
+  int64_t first_erasure;    /* its position; -1 until it is met */
+  trilha_buffer rejections; /* sorted */
 } scan;
+
+typedef struct rejection {
+  trilha_key_name name;
+  int64_t erased_ms, position;
+} rejection;
+
+static trilha_status parse_line(scan *s, trilha_text line, trilha_ledger_entry *ret_entry) {
+  const trilha_status status = s->reader != NULL ? TRILHA_OK : trilha_json_reader_new(&s->reader, NULL);
+  return status == TRILHA_OK ? trilha_ledger_parse(s->reader, line, ret_entry) : status;
+}
+
+/* The main scan reports a damaged line. */
+static trilha_status note_rejection(void *user, int64_t position, trilha_text line, bool whole, trilha_error *err) {
+  static const char member[] = "\"" REJECTS "\"";
+  scan *s = user;
+  trilha_ledger_entry entry;
+  if (memmem(line.data, line.size, member, strlen(member)) == NULL) return TRILHA_OK;
+  const trilha_status status = parse_line(s, line, &entry);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  if (status == TRILHA_OK && entry.rejects)
+    trilha_buffer_append(&s->rejections, &(rejection){entry.name, entry.erased_ms, position}, sizeof(rejection));
+  return trilha_buffer_check(&s->rejections, err);
+}
+
+/* A rejection covers only earlier lines, so a rebuild can put back an erasure that was rejected by mistake. */
+static bool is_rejected(const scan *s, const trilha_ledger_entry *erasure, int64_t position) {
+  size_t count = 0;
+  const rejection *found = trilha_items_of_subject(&s->rejections, sizeof *found, &erasure->name, &count);
+  for (size_t i = 0; i < count; i++)
+    if (found[i].position >= position && found[i].erased_ms == erasure->erased_ms &&
+        trilha_key_name_equal(&found[i].name, &erasure->name))
+      return true;
+  return false;
+}
 
 static bool is_blank(trilha_text line) {
   for (size_t i = 0; i < line.size; i++)
@@ -259,8 +309,7 @@ static trilha_status visit_line(void *user, int64_t position, trilha_text line, 
     return TRILHA_OK;
   }
   if (is_blank(line)) return TRILHA_OK;
-  trilha_status status = s->reader != NULL ? TRILHA_OK : trilha_json_reader_new(&s->reader, NULL);
-  if (status == TRILHA_OK) status = trilha_ledger_parse(s->reader, line, &entry);
+  trilha_status status = parse_line(s, line, &entry);
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
   r->cut = status != TRILHA_OK && !whole && !has_several_entries(line); /* by a crash, or it is being written */
   if (r->cut) return TRILHA_OK;
@@ -270,7 +319,15 @@ static trilha_status visit_line(void *user, int64_t position, trilha_text line, 
                             " of the erasure ledger %s is damaged or from a newer release: "
                             "repair it from a copy, or upgrade. A ledger is UTF-8, with one entry on each line",
                             is_database(s->sealer) ? "number" : "byte", position, trilha_ledger_name(s->sealer));
+  if (!entry.is_header && s->first_erasure < 0) {
+    s->first_erasure = position;
+    return TRILHA_CANCELLED;
+  }
   r->last = mark_of(position, line);
+  /* A rejection that was appended after the look ahead is still unknown, and its erasure was visited. */
+  if (entry.rejects && s->first_erasure >= 0 && !is_rejected(s, &entry, position))
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY", "the erasure ledger changed while it was read");
+  if (entry.rejects || (!entry.is_header && is_rejected(s, &entry, position))) return TRILHA_OK;
   if (entry.copy_depth != 0 && s->copy_depth < 0) status = trilha_sealer_copy_depth(s->sealer, &s->copy_depth, err);
   if (status != TRILHA_OK) return status;
   if (entry.copy_depth == 0 || entry.copy_depth <= s->copy_depth) return r->visit(r->user, &entry, err);
@@ -278,23 +335,33 @@ static trilha_status visit_line(void *user, int64_t position, trilha_text line, 
   return TRILHA_OK;
 }
 
-static trilha_status read_from(scan *s, int64_t position, trilha_error *err) {
+static trilha_status read_from(scan *s, int64_t position, trilha_ledger_line_visit visit, trilha_error *err) {
   if (!is_database(s->sealer))
-    return trilha_ledger_file_read(s->sealer->ledger, position, visit_line, s, &s->reading->exists, err);
+    return trilha_ledger_file_read(s->sealer->ledger, position, visit, s, &s->reading->exists, err);
   s->reading->exists = true;
-  return read_database(s->sealer, (page){.visit = visit_line, .user = s, .next = position}, err);
+  return read_database(s->sealer, (page){.visit = visit, .user = s, .next = position}, err);
 }
 
 trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading, trilha_error *err) {
-  scan s = {.sealer = sealer, .reading = reading, .seeks_mark = reading->after.digest != 0, .copy_depth = -1};
+  scan s = {.sealer = sealer,
+            .reading = reading,
+            .seeks_mark = reading->after.digest != 0,
+            .copy_depth = reading->of_original ? 0 : -1,
+            .first_erasure = -1};
   reading->continued = reading->cut = reading->skipped_copy = false;
   reading->last = (trilha_ledger_mark){0};
-  trilha_status status = read_from(&s, reading->after.position, err);
+  trilha_status status = read_from(&s, reading->after.position, visit_line, err);
   if (s.seeks_mark && reading->exists && (status == TRILHA_OK || status == TRILHA_CANCELLED)) {
     s.seeks_mark = false;
-    status = read_from(&s, 0, err);
+    status = read_from(&s, 0, visit_line, err);
+  }
+  if (s.first_erasure >= 0) {
+    status = read_from(&s, s.first_erasure, note_rejection, err);
+    trilha_items_sort(&s.rejections, sizeof(rejection));
+    if (status == TRILHA_OK) status = read_from(&s, s.first_erasure, visit_line, err);
   }
   trilha_json_reader_free(s.reader);
+  trilha_buffer_done(&s.rejections);
   return status;
 }
 

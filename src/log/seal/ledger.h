@@ -1,7 +1,9 @@
 /* seal/ledger: the erasure ledger, and lists of erasures that are being applied. Private header.
  *
  * The ledger is a list of JSON lines that only grows, in a file or in a database of its own. It lives outside the log's
- * database, so a restore cannot take an erasure back. It names subjects only by their keyed hash. */
+ * database, so a restore cannot take an erasure back. It names subjects only by their keyed hash.
+ *
+ * Every line that is no erasure is a header, because earlier releases take any other kind of line for damage. */
 #ifndef TRILHA_SEAL_LEDGER_H
 #define TRILHA_SEAL_LEDGER_H
 
@@ -24,14 +26,18 @@ typedef struct trilha_erased_mention {
   int64_t erased_ms;
 } trilha_erased_mention;
 
-/* An erasure, or the header that a key store writes before its first one. Texts may be absent. */
+enum { TRILHA_LEDGER_ID_SIZE = 17 }; /* 16 hexadecimal digits and a terminator */
+
+/* An erasure, or a header. A header has the ledger's id, or the key that a key store writes before its first erasure,
+ * or rejects the erasure with its `name` and `erased_ms`. Texts may be absent. */
 typedef struct trilha_ledger_entry {
   trilha_key_name name;
   char key_store[17]; /* the id of the key store */
   int64_t erased_ms;  /* by the clock of the log's database */
   trilha_text tenant_id;
   trilha_mention mention;
-  bool is_header;
+  bool is_header, rejects;
+  char ledger_id[TRILHA_LEDGER_ID_SIZE];
   /* Of a header: the wrapped key of subject ids, which a backup from before the first sealed event lacks, and when the
    * log's first type was registered, which identifies that backup. */
   trilha_text kid, wrapped, log_since;
@@ -45,6 +51,7 @@ typedef struct trilha_ledger_reading {
   trilha_ledger_mark after; /* if this ledger lacks that line, it is read from its beginning */
   trilha_ledger_visit visit;
   void *user;
+  bool of_original;        /* the key store is not asked whether it is a detached copy */
   bool exists, continued;  /* out: there is a file or a database; it has the line `after` */
   trilha_ledger_mark last; /* out */
   bool cut;                /* out: it ends in part of a line, which was skipped */
@@ -56,8 +63,8 @@ typedef struct trilha_ledger_reading {
 trilha_status trilha_ledger_need(const trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* The path, or the URL without its secrets. */
 const char *trilha_ledger_name(trilha_sealer *sealer);
-/* Skips the lines of key stores that were detached more often than this one: a copy has the keys of its original, and
- * must not erase them there. */
+/* Skips rejected erasures and their rejections. It also skips the lines of key stores that were detached more often
+ * than this one: a copy has the keys of its original, and must not erase them there. */
 trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading,
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry);
@@ -101,12 +108,14 @@ typedef struct trilha_erasures {
   trilha_key_row index;
   trilha_key_name_text store;
   int64_t copy_depth;
+  char known_id[TRILHA_LEDGER_ID_SIZE]; /* of the log's ledger; "": it has none yet, or is a detached copy */
   trilha_arena arena;
   trilha_buffer items;
   /* What loading found. */
   trilha_ledger_reading reading;
   trilha_buffer mentions; /* trilha_erased_mention, in the order of the ledger */
-  bool has_header, has_foreign;
+  bool has_header, has_foreign, has_known_id;
+  char first_id[TRILHA_LEDGER_ID_SIZE];
   bool header_is_current; /* the last one has `index` as it is wrapped now */
 } trilha_erasures;
 
@@ -168,7 +177,24 @@ trilha_status trilha_mentions_apply(const trilha_erasures *list, trilha_error *e
 
 /* --- the other files --------------------------------------------------------------------------------------- */
 
-/* reapply.c. Completes what a crash or another service left, except erasures that may still be running. */
+/* ledger_identity.c. For a list that was loaded from the beginning: "ok", "foreign", "missing" or "unreachable". */
+const char *trilha_ledger_presence(const trilha_erasures *list);
+/* Likewise. USAGE (ERASURE_LEDGER_MISSING) or CONFLICT (ERASURE_LEDGER_FOREIGN) unless it is "ok". */
+trilha_status trilha_ledger_require_present(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Loads the whole ledger. Once it is applied, the key store has all its keys, so more than those show that it is an old
+ * copy: CONFLICT (ERASURE_LEDGER_INCOMPLETE). */
+trilha_status trilha_ledger_require_complete(trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Sets list->known_id. */
+trilha_status trilha_ledger_read_known_id(trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Makes this the log's ledger: writes the known id to it, or else gives the log the ledger's id or a new one. It
+ * creates a missing ledger. A detached copy stores no id. The list was loaded from the beginning. */
+trilha_status trilha_ledger_identify(trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Whether the log is in a restore, or has a change that nobody has answered. */
+trilha_status trilha_log_may_be_behind(trilha_sealer *sealer, bool *ret_may, trilha_error *err) TRILHA_MUST_USE;
+/* follow.c. UNAVAILABLE (ERASURE_NOT_APPLIED) if the log lacks an erasure, and no new failover or restore explains it.
+ */
+trilha_status trilha_ledger_refuse_unexplained(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* reapply.c. Completes the erasures whose keys are destroyed, except those that may still be running. */
 trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Copies the values from after the list's erasures out of the kept keys, which it then destroys. */
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
@@ -184,7 +210,8 @@ trilha_status trilha_erasures_tenant_keys(const trilha_erasures *list, trilha_bu
                                           trilha_error *err) TRILHA_MUST_USE;
 /* lost_keys.c. If a separate key database was restored or moved, records where the log's first lost key is. */
 trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
-/* ledger_rebuild.c. Before an erasure: rebuilds a ledger that the databases have not applied before. */
+/* ledger_rebuild.c. Before an erasure: refuses another ledger than the log's, and completes one that the databases have
+ * not applied before. */
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* When the log's first type was registered. It identifies the log and all its backups. */
 trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) TRILHA_MUST_USE;
@@ -192,7 +219,7 @@ trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE
 typedef struct trilha_ledger_match {
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_key_row header, erasing; /* the latest header of this log; and the latest that has an erasure */
-  bool exists;                    /* and is not only that of a detached copy */
+  bool has_header;                /* of this log, with or without a key */
   bool has_erasure;               /* of any log */
   bool is_unidentified;           /* the log has no type, so a header from after its first one does not match */
 } trilha_ledger_match;

@@ -3,7 +3,6 @@
 
 #include "seal/ledger.h"
 #include "store/operator.h"
-#include "store/restore.h"
 
 #define ERASED_PAGE "5000"
 
@@ -54,16 +53,25 @@ static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *ind
   return status;
 }
 
+void trilha_ledger_log_not_created(trilha_sealer *sealer, const trilha_error *cause) {
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, cause);
+  trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_INFO, "seal.ledger_not_created",
+              "this process cannot create the erasure ledger; run `trilha subject ledger --rebuild` once", &fields);
+}
+
 void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index) {
+  TRILHA_ERASURES_SCOPED ledger = {0};
   TRILHA_BUFFER_SCOPED line = {0};
   trilha_error error = {0};
   if (sealer->ledger == NULL) return;
-  if (add_header(sealer, index, &line, &error) == TRILHA_OK && trilha_ledger_append(sealer, &line, &error) == TRILHA_OK)
-    return;
-  trilha_fields fields = {0};
-  trilha_fields_error(&fields, &error);
-  trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_INFO, "seal.ledger_not_created",
-              "this process cannot create the erasure ledger; run `trilha subject ledger --rebuild` once", &fields);
+  trilha_status status = trilha_erasures_open(&ledger, sealer, &error);
+  const bool is_known = ledger.known_id[0] != '\0';
+  if (status == TRILHA_OK && is_known) status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, &error);
+  if (status == TRILHA_OK && is_known) status = trilha_ledger_require_present(&ledger, &error);
+  if (status == TRILHA_OK) status = add_header(sealer, index, &line, &error);
+  if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &line, &error);
+  if (status != TRILHA_OK) trilha_ledger_log_not_created(sealer, &error);
 }
 
 void trilha_ledger_renew_header(trilha_sealer *sealer) {
@@ -118,6 +126,7 @@ static trilha_status find_header(void *user, const trilha_ledger_entry *entry, t
   trilha_ledger_match *r = user;
   trilha_key_row row = {0};
   r->has_erasure |= !entry->is_header;
+  r->has_header |= entry->is_header && trilha_text_is(entry->log_since, r->since);
   if (!trilha_key_name_parse(trilha_text_of(nobody), trilha_text_of(entry->key_store), &row.name)) return TRILHA_OK;
   if (!entry->is_header && trilha_key_name_equal(&row.name, &r->header.name)) r->erasing = r->header;
   if (!entry->is_header || !trilha_text_is(entry->log_since, r->since) || entry->kid.size == 0 ||
@@ -137,7 +146,6 @@ trilha_status trilha_ledger_match_log(trilha_sealer *sealer, trilha_ledger_match
   if (status == TRILHA_OK) status = trilha_ledger_read(sealer, &reading, err);
   trilha_timestamp_format(0, never);
   ret_match->is_unidentified = strcmp(ret_match->since, never) == 0;
-  ret_match->exists = reading.exists && (ret_match->has_erasure || !reading.skipped_copy);
   return status;
 }
 
@@ -170,12 +178,11 @@ trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, 
 
 /* Under a new key, those erasures would pass for another installation's. A lost root key must not stop publishing. */
 trilha_status trilha_ledger_resume(trilha_sealer *sealer, trilha_error *err) {
-  trilha_store *log = sealer->parts.log;
-  trilha_restore_state state = {0};
+  bool may_be_behind = false;
   trilha_error own = {0};
   if (sealer->ledger == NULL) return TRILHA_OK;
-  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, &own);
-  if (status == TRILHA_OK && trilha_restore_is_open(&state)) status = trilha_ledger_recover_index(sealer, false, &own);
+  trilha_status status = trilha_log_may_be_behind(sealer, &may_be_behind, &own);
+  if (status == TRILHA_OK && may_be_behind) status = trilha_ledger_recover_index(sealer, false, &own);
   if (status == TRILHA_OK || status == TRILHA_DENIED || strcmp(own.code, "ERASURE_LEDGER_FOREIGN") == 0)
     return TRILHA_OK;
   return trilha_error_copy(err, &own);
@@ -254,10 +261,9 @@ static trilha_status find_lacking(const trilha_erasures *ledger, trilha_erasures
 
 /* A ledger that is rebuilt from a database that went back in time looks complete, and is not. */
 static trilha_status require_no_restore(trilha_sealer *sealer, trilha_error *err) {
-  trilha_store *log = sealer->parts.log;
-  trilha_restore_state state = {0};
-  const trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, err);
-  if (status != TRILHA_OK || !trilha_restore_is_open(&state)) return status;
+  bool may_be_behind = false;
+  const trilha_status status = trilha_log_may_be_behind(sealer, &may_be_behind, err);
+  if (status != TRILHA_OK || !may_be_behind) return status;
   return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
                           "this database was restored or moved, and the erasure ledger %s is missing or incomplete. "
                           "Supply the right one or, if there is none, run `trilha subject ledger --rebuild`",
@@ -283,14 +289,14 @@ static trilha_status require_own_ledger(trilha_erasures *ledger, trilha_error *e
 }
 
 /* `ledger` was loaded from its beginning. Without a reason, nobody asked for the rebuild. */
-static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, trilha_text reason, int64_t *ret_count,
+static trilha_status rebuild(trilha_erasures *ledger, trilha_text user, trilha_text reason, int64_t *ret_count,
                              trilha_error *err) {
   trilha_sealer *sealer = ledger->sealer;
   TRILHA_ERASURES_SCOPED lacking = {.store = ledger->store, .copy_depth = ledger->copy_depth};
   TRILHA_BUFFER_SCOPED lines = {0};
   trilha_status status = find_lacking(ledger, &lacking, err);
   *ret_count = (int64_t)trilha_erasures_size(&lacking);
-  const bool absent = !ledger->has_header && ledger->items.size == 0;
+  const bool absent = strcmp(trilha_ledger_presence(ledger), "ok") != 0;
   if (status == TRILHA_OK && reason.data == NULL && (absent || *ret_count != 0))
     status = require_no_restore(sealer, err);
   if (status == TRILHA_OK && !ledger->header_is_current) status = add_header(sealer, &ledger->index, &lines, err);
@@ -299,15 +305,7 @@ static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, tr
   if (status == TRILHA_OK && (reason.data != NULL || *ret_count != 0))
     status = trilha_ledger_audit(sealer, "trilha.ledger.rebuilt", user, reason, *ret_count, err);
   if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &lines, err);
-  if (status == TRILHA_OK && reason.data == NULL && absent) {
-    trilha_fields fields = {0};
-    trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
-    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_created",
-                "the erasure ledger did not exist and was created. Keep it, and use it for every restore: one "
-                "on another machine lacks this erasure",
-                &fields);
-  }
-  return status;
+  return status == TRILHA_OK ? trilha_ledger_identify(ledger, err) : status;
 }
 
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) {
@@ -316,8 +314,11 @@ trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilh
   trilha_status status = trilha_erasures_open(&ledger, sealer, err);
   if (status == TRILHA_OK) status = require_own_ledger(&ledger, err);
   if (status == TRILHA_OK) status = trilha_erasures_load_tail(&ledger, err);
-  if (status != TRILHA_OK || ledger.reading.continued) return status;
-  return rebuild(&ledger, user, (trilha_text){0}, &count, err);
+  const bool is_known = ledger.known_id[0] != '\0';
+  if (status != TRILHA_OK || (ledger.reading.continued && (is_known || ledger.copy_depth != 0))) return status;
+  if (ledger.reading.continued) status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, err);
+  if (status == TRILHA_OK && is_known) status = trilha_ledger_require_present(&ledger, err);
+  return status == TRILHA_OK ? rebuild(&ledger, user, (trilha_text){0}, &count, err) : status;
 }
 
 trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text user, trilha_text reason,
@@ -326,8 +327,10 @@ trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text us
   *ret_count = 0;
   trilha_status status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_open(&ledger, sealer, err);
-  if (status != TRILHA_OK || ledger.index.wrapped[0] == '\0') return status;
-  status = require_own_ledger(&ledger, err);
+  if (status == TRILHA_OK) status = require_own_ledger(&ledger, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, err);
-  return status == TRILHA_OK ? rebuild(&ledger, user, reason, ret_count, err) : status;
+  if (status != TRILHA_OK) return status;
+  if (ledger.index.wrapped[0] != '\0') return rebuild(&ledger, user, reason, ret_count, err);
+  status = trilha_ledger_audit(sealer, "trilha.ledger.rebuilt", user, reason, 0, err);
+  return status == TRILHA_OK ? trilha_ledger_identify(&ledger, err) : status;
 }

@@ -1,7 +1,8 @@
 /* seal/open: decides what a colony receives of a stored event, and replays the log for a colony. */
+#include <stdlib.h>
+
 #include "seal/find.h"
-#include "seal/seal_internal.h"
-#include "store/restore.h"
+#include "seal/ledger.h"
 
 bool trilha_is_event_fault(const trilha_error *error) {
   return strcmp(error->code, "SEALED_INVALID") == 0 || strcmp(error->code, "SUBJECT_KEY_MISSING") == 0 ||
@@ -43,19 +44,41 @@ static trilha_status decrypt(trilha_sealer *sealer, const trilha_envelope_cursor
   return TRILHA_OK;
 }
 
-trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
+/* An erasure writes the ledger first, so a new entry is usually applied in a moment. */
+static bool is_being_erased(const trilha_subject_key *key) {
+  enum { APPLIED_WITHIN_MS = 5000 };
+  return key->unapplied && key->state == TRILHA_KEY_LIVE &&
+         llabs(trilha_clock_wall_us() / 1000 - key->erased_ms) < APPLIED_WITHIN_MS;
+}
+
+/* An erasure that only the ledger has may be a copy's. A search shows its values as erased, but a handler would act on
+ * that, so it `waits`. */
+static trilha_status open_section(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
                                   const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
-                                  trilha_section_state *ret_state, trilha_error *err) {
+                                  bool waits, trilha_section_state *ret_state, trilha_error *err) {
   trilha_subject_key key = {.name = section->key};
   *ret_state = TRILHA_SECTION_ERASED;
   trilha_status status = trilha_keys_get(sealer, &cursor->scratch->aead, page, &key, err);
+  while (status == TRILHA_OK && waits && is_being_erased(&key)) {
+    trilha_clock_sleep_ms(TRILHA_SEAL_REFRESH_MS);
+    status = trilha_keys_get(sealer, &cursor->scratch->aead, page, &key, err);
+  }
   /* Decrypted first, so that an altered expiry is refused and not believed. */
   if (status == TRILHA_OK) status = decrypt(sealer, cursor, event, section, &key, ret_state, err);
+  if (status == TRILHA_OK && waits && key.unapplied && key.state == TRILHA_KEY_LIVE &&
+      *ret_state == TRILHA_SECTION_ERASED)
+    status = trilha_ledger_refuse_unapplied(err);
   explicit_bzero(&key, sizeof key);
   if (status != TRILHA_OK || *ret_state != TRILHA_SECTION_OPEN) return status;
   const bool expired = section->expires_at_s != 0 && trilha_clock_wall_us() / 1000000 >= section->expires_at_s;
   *ret_state = expired ? TRILHA_SECTION_EXPIRED : TRILHA_SECTION_OPEN;
   return expired ? TRILHA_OK : add_values(&cursor->scratch->values, section, err);
+}
+
+trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
+                                  const trilha_event *event, const trilha_section *section,
+                                  trilha_section_state *ret_state, trilha_error *err) {
+  return open_section(sealer, cursor, event, section, NULL, false, ret_state, err);
 }
 
 /* Why a payload is not the full one. */
@@ -108,7 +131,7 @@ static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, 
     trilha_section section;
     trilha_section_state state = TRILHA_SECTION_OPEN;
     status = trilha_sealed_read(&cursor, &section, err);
-    if (status == TRILHA_OK) status = trilha_section_open(sealer, &cursor, event, &section, page, &state, err);
+    if (status == TRILHA_OK) status = open_section(sealer, &cursor, event, &section, page, true, &state, err);
     if (state == TRILHA_SECTION_ERASED) *ret_why = ERASED;
     if (state == TRILHA_SECTION_EXPIRED && *ret_why != ERASED) *ret_why = EXPIRED;
     if (state == TRILHA_SECTION_LOST && *ret_why != ERASED) *ret_why = LOST;
@@ -158,11 +181,10 @@ static trilha_status replay_event(void *user, const trilha_event *event, trilha_
 
 /* Opening follows the ledger, so only a process without it could show an erased value that has come back. */
 static trilha_status require_ledger_after_change(trilha_sealer *sealer, trilha_error *err) {
-  trilha_store *log = sealer->parts.log;
-  trilha_restore_state state = {0};
+  bool may_be_behind = false;
   trilha_error cause = {0};
-  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, &cause);
-  if (status == TRILHA_OK && trilha_restore_is_open(&state)) status = trilha_sealer_check_finish(sealer, &cause);
+  trilha_status status = trilha_log_may_be_behind(sealer, &may_be_behind, &cause);
+  if (status == TRILHA_OK && may_be_behind) status = trilha_sealer_check_finish(sealer, &cause);
   if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) return trilha_error_copy(err, &cause);
   if (!trilha_ledger_is_lost(&cause)) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",

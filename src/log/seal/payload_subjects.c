@@ -22,7 +22,7 @@ trilha_status trilha_sealed_subjects(trilha_sealer *sealer, trilha_text sealed, 
     trilha_section_state state = TRILHA_SECTION_OPEN;
     status = trilha_sealed_read(&cursor, &section, err);
     if (status == TRILHA_OK && event != NULL)
-      status = trilha_section_open(sealer, &cursor, event, &section, NULL, &state, err);
+      status = trilha_section_open(sealer, &cursor, event, &section, &state, err);
     if (status == TRILHA_OK)
       status = trilha_payload_subjects_add(subjects, &section.key, section.pointers, state == TRILHA_SECTION_ERASED,
                                            arena, err);

@@ -238,7 +238,10 @@ trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) {
   TRILHA_BUFFER_SCOPED entry = {0};
   char log[LOG_NAME_SIZE];
   trilha_store *store = NULL;
-  if (sealer->key_database == NULL || sealer->ledger != NULL) return TRILHA_OK;
+  pthread_mutex_lock(&sealer->mutex);
+  const bool reads_ledger = sealer->ledger_to.digest != 0;
+  pthread_mutex_unlock(&sealer->mutex);
+  if (sealer->key_database == NULL || reads_ledger) return TRILHA_OK;
   trilha_status status = name_log(sealer->parts.log, log, err);
   const trilha_sql_state_get_params get_params = {.name = trilha_text_of(log)};
   const trilha_statement_call get = trilha_sql_state_get_into(&get_params, &entry);

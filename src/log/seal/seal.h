@@ -13,12 +13,14 @@ enum { TRILHA_SEALED_SUBJECTS_MAX = 1000 }; /* data subjects of one event */
 
 typedef struct trilha_sealer trilha_sealer;
 
-/* Everything is borrowed for the sealer's life, except `keyring_source`, which is copied. */
+/* Everything is borrowed for the sealer's life, except `keyring_source` and `lookup`, which only its creation uses. */
 typedef struct trilha_sealer_parts {
   trilha_store *log;
   trilha_eventlog *eventlog;
   const trilha_keyring *keyring; /* may be NULL */
   const char *keyring_source;    /* may be NULL */
+  trilha_variable_lookup lookup; /* is asked before getenv(); may be NULL */
+  void *lookup_user;
   /* Opens a separate key database with these options and its own URL. */
   trilha_status (*open_store)(const trilha_store_options *options, trilha_store **ret_store, trilha_error *err);
   trilha_store_options store_options;
@@ -127,11 +129,22 @@ trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, const trilha_subje
 /* `with_mentions`: records that the outbox messages which mention the single subject are erased too. */
 trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request, bool with_mentions,
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
-/* `for_relay`: no operator asked, so a ledger that may never have existed is no reason to warn. */
-trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, bool for_relay, int64_t *ret_count,
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_reject(trilha_sealer *sealer, trilha_text user, trilha_text reason, int64_t *ret_count,
+                                   trilha_error *err) TRILHA_MUST_USE;
 /* The ledger's path or database URL; NULL: none is configured. */
 const char *trilha_sealer_ledger(const trilha_sealer *sealer);
+/* Whether it has the keyring and no ledger, on a store that has no default one. */
+bool trilha_sealer_lacks_ledger(const trilha_sealer *sealer);
+/* If the log has a type with a subject, or subject keys: refuses a process that lacks a ledger (USAGE,
+ * ERASURE_LEDGER_MISSING), or has another than the log's (CONFLICT, ERASURE_LEDGER_FOREIGN). A log without a ledger
+ * gets this one. A ledger or a database that is unreachable passes. */
+trilha_status trilha_sealer_start(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* The same before a type with a subject is registered. If that will be the first one, call the next function after it.
+ */
+trilha_status trilha_sealer_expect_subjects(trilha_sealer *sealer, bool *ret_first, trilha_error *err) TRILHA_MUST_USE;
+void trilha_sealer_create_ledger(trilha_sealer *sealer);
 /* Whether that is a readable file with an erasure, or a database, which is not opened. */
 bool trilha_ledger_may_have_erasures(const char *ledger);
 /* Appends a ledger file's erasures as a JSON array of [id, time in microseconds, key store], with the ids that an
@@ -139,27 +152,28 @@ bool trilha_ledger_may_have_erasures(const char *ledger);
 bool trilha_ledger_list_erasures(const char *ledger, trilha_buffer *json);
 
 typedef struct trilha_ledger_check {
-  bool erases;    /* the log has a type with a subject, or subject keys */
-  bool has_keys;  /* something was sealed or erased */
-  bool has_work;  /* applying the ledger would change something */
-  bool is_behind; /* the database lacks an erasure of the ledger */
+  bool erases;      /* the log has a type with a subject, or subject keys */
+  bool has_keys;    /* something was sealed or erased */
+  bool has_work;    /* applying the ledger would change something */
+  bool is_behind;   /* the database lacks an erasure of the ledger */
+  bool is_detached; /* it is a copy, which loses nothing by applying its original's erasures */
 } trilha_ledger_check;
 /* OK if the log has every erasure of its ledger, or never erases. UNAVAILABLE (ERASURE_NOT_APPLIED), an error of
  * trilha_ledger_is_lost(), or the store's. It changes nothing, and needs no keyring. */
 trilha_status trilha_sealer_check_ledger(trilha_sealer *sealer, trilha_ledger_check *ret_check,
                                          trilha_error *err) TRILHA_MUST_USE;
-/* The same, after applying the ledger if there is a reason: the check found one, or the database has `changed`. */
-trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text user, bool changed, int64_t *ret_count,
+/* The same, after applying the ledger if the log or the key store has a failover or restore that no process has
+ * followed yet, or is a detached copy. At any other time the missing erasures may be a copy's, so it destroys nothing.
+ */
+trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                           trilha_ledger_check *ret_check, trilha_error *err) TRILHA_MUST_USE;
 /* Whether the error says that the ledger is missing, foreign or incomplete. */
 bool trilha_ledger_is_lost(const trilha_error *error);
-/* Before a consumer reads: applies the ledger once for each unattended change of the log's database, and at the first
- * call for a colony that opens sealed values. UNAVAILABLE (ERASURE_NOT_APPLIED) if the colony could otherwise open
- * erased values. Thread-safe. */
+/* Before a consumer reads: follows the ledger after such a change, and at the first call for a colony that opens sealed
+ * values. UNAVAILABLE (ERASURE_NOT_APPLIED) if the colony could otherwise open erased values, or an error of
+ * trilha_sealer_start(). Thread-safe. */
 trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text colony,
                                             trilha_error *err) TRILHA_MUST_USE;
-/* Starts the ledger of a log that has types with subjects, but has sealed and erased nothing. */
-trilha_status trilha_sealer_start_ledger(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* Logs that the ledger was applied without an operator. */
 void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count);
 /* INVALID (SUBJECT_AMBIGUOUS) if an id of the request looks like a number that a spreadsheet changed, and names a

@@ -54,7 +54,7 @@ typedef enum trilha_key_format {
 typedef struct trilha_subject_key {
   trilha_key_name name;
   trilha_key_state state;
-  bool unapplied; /* the key store lacks an erasure of the subject, so this key opens only events from after it */
+  bool unapplied; /* the key store lacks an erasure of the subject, so events and messages from before it wait */
   unsigned char secret[TRILHA_AEAD_KEY_SIZE]; /* of a live key */
   unsigned char cipher[TRILHA_AEAD_KEY_SIZE]; /* derived from it for envelopes of version 2 */
   trilha_key_format format;
@@ -165,11 +165,12 @@ typedef struct trilha_ledger_mark {
 struct trilha_sealer {
   trilha_sealer_parts parts;
   char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
-  atomic_bool in_use, has_requirements, ledger_is_separate, ledger_differs;
-  atomic_bool registered;             /* trilha_reseal_register() has run since the key store last changed */
-  atomic_bool owns_keys;              /* the key database is not the original's, nor a copy's */
-  trilha_store *_Atomic key_store;    /* of a separate key database, once it is open */
-  trilha_store *_Atomic ledger_store; /* of a ledger in a database, likewise */
+  atomic_bool in_use, has_requirements, ledger_is_separate;
+  atomic_bool has_started, has_followed; /* a consumer has passed trilha_sealer_start(); and has compared the ledger */
+  atomic_bool registered;                /* trilha_reseal_register() has run since the key store last changed */
+  atomic_bool owns_keys;                 /* the key database is not the original's, nor a copy's */
+  trilha_store *_Atomic key_store;       /* of a separate key database, once it is open */
+  trilha_store *_Atomic ledger_store;    /* of a ledger in a database, likewise */
 
   pthread_mutex_t mutex; /* guards the rest; never held across I/O */
   trilha_key_cache cache;
@@ -185,8 +186,6 @@ struct trilha_sealer {
   int64_t wrapping_checked_ns;
   trilha_buffer kinds; /* trilha_subject_kind of the registry at kinds_revision */
   int64_t kinds_revision, kinds_checked_ns;
-  bool has_followed;           /* a consumer has compared the ledger; under the mutex */
-  char followed_identity[128]; /* of the changed database to which the ledger was applied; under the mutex */
 
   int64_t grants_checked_ns;
   trilha_buffer grants, requirements; /* colonia, U+0000, tipo, U+0000 for each */
@@ -272,11 +271,14 @@ trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subj
 /* Replaces the content of `kinds` with the trilha_subject_kind items of the registered rules. */
 trilha_status trilha_sealer_kinds(trilha_sealer *sealer, trilha_buffer *kinds, trilha_error *err) TRILHA_MUST_USE;
 
+/* reapply.c. UNAVAILABLE (ERASURE_NOT_APPLIED). */
+trilha_status trilha_ledger_refuse_unapplied(trilha_error *err);
 /* reapply.c: fills in the members about the ledger. */
 trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state,
                                     trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c: writes the header of a new key store. A process that cannot write the ledger goes on without. */
 void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index);
+void trilha_ledger_log_not_created(trilha_sealer *sealer, const trilha_error *cause);
 /* ledger_rebuild.c. Before that key is made: a restored database takes the one under which the ledger has erasures. */
 trilha_status trilha_ledger_resume(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* lost_keys.c. Counts events whose key the key store lacks, without reading the whole log. */
@@ -366,7 +368,7 @@ typedef enum trilha_section_state {
 
 /* Opens the section that was read last and adds its values to scratch->values. */
 trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
-                                  const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
+                                  const trilha_event *event, const trilha_section *section,
                                   trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Whether an event's values reached Trilha after an erasure at that time. */
 bool trilha_event_is_after(const trilha_event *event, const trilha_envelope_cursor *cursor, int64_t erased_ms);

@@ -47,18 +47,26 @@ trilha_status trilha_sealer_configure(trilha_sealer *sealer, const trilha_sealin
   return status == TRILHA_OK ? set_text(&sealer->ledger, options->erasure_ledger, "", err) : status;
 }
 
+static const char *variable(const trilha_sealer_parts *parts, const char *name) {
+  const char *value = parts->lookup == NULL ? NULL : parts->lookup(parts->lookup_user, name);
+  return value != NULL ? value : getenv(name);
+}
+
 trilha_status trilha_sealer_new(const trilha_sealer_parts *parts, trilha_sealer **ret_sealer, trilha_error *err) {
   static const char file[] = "file:";
-  const trilha_sealing_options defaults = {.key_database = getenv("TRILHA_KEY_DATABASE"),
-                                           .erasure_ledger = getenv("TRILHA_ERASURE_LEDGER"),
+  const trilha_sealing_options defaults = {.key_database = variable(parts, "TRILHA_KEY_DATABASE"),
+                                           .erasure_ledger = variable(parts, "TRILHA_ERASURE_LEDGER"),
                                            .key_cache_max = TRILHA_KEY_CACHE_DEFAULT};
   trilha_sealer *sealer = calloc(1, sizeof *sealer);
   if (sealer == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&sealer->mutex, NULL);
   sealer->parts = *parts;
   sealer->parts.keyring_source = NULL;
+  sealer->parts.lookup = NULL;
   trilha_status status = TRILHA_OK;
-  if (parts->keyring_source != NULL && strncmp(parts->keyring_source, file, strlen(file)) == 0)
+  /* A server has clients on several machines, whose default files would each lack the others' erasures. */
+  if (strcmp(parts->log->op->kind(parts->log), "sqlite") == 0 && parts->keyring_source != NULL &&
+      strncmp(parts->keyring_source, file, strlen(file)) == 0)
     status = set_text(&sealer->ledger, parts->keyring_source + strlen(file), TRILHA_LEDGER_SUFFIX, err);
   if (status == TRILHA_OK) status = trilha_sealer_configure(sealer, &defaults, err);
   if (status == TRILHA_OK)

@@ -30,7 +30,7 @@ static trilha_status report_section(report *r, const trilha_envelope_cursor *cur
   trilha_section_state state = TRILHA_SECTION_OPEN;
   trilha_error own = {0};
   trilha_buffer_clear(&r->scratch.values);
-  trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, NULL, &state, &own);
+  trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, &state, &own);
   if (status == TRILHA_OK && r->search->with_values && r->scratch.values.size != 0) {
     status = trilha_sealed_merge(&r->scratch, (trilha_text){stored->payload, stored->payload_size}, &own);
     if (status == TRILHA_OK) {

@@ -1,9 +1,9 @@
 /* relay/erasures: what a worker does about a failover, a restore or a copy before it sends (store/history.h).
  *
  * A pooler can hide a failover, but each lease names the server that granted it. So the database's history is read at
- * the start, and with the first lease after an error or from another server. In a copy it is read with every claim,
- * after the messages, since an operator may end the hold at any time. A leased message cannot be erased, so the worker
- * gives its lanes back before it applies the ledger. */
+ * the start, with the first lease after an error, and when a lease or a heartbeat comes from another server. In a copy
+ * it is read with every claim, after the messages, since an operator may end the hold at any time. A leased message
+ * cannot be erased, so the worker gives its lanes back before it applies the ledger. */
 #include "base/error.h"
 #include "relay/relay_internal.h"
 #include "store/operator.h"
@@ -53,9 +53,11 @@ static trilha_status compare(trilha_relay_worker *worker, const trilha_outbox_hi
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
                             "the database has changed and may have lost an erasure, and this relay has no erasure "
                             "ledger: run `trilha subject reapply` with the keyring and the ledger");
-  const trilha_status status = relay->apply_ledger(&relay->ledger, &relay->options.outbox, &has_ledger, err);
+  const trilha_status status =
+      relay->apply_ledger(&relay->ledger, &relay->options.outbox, !atomic_load(&relay->has_compared), &has_ledger, err);
   if (atomic_exchange(&relay->misses_ledger, !has_ledger) == has_ledger) trilha_relay_register_again(relay);
   if (status != TRILHA_OK) return status;
+  atomic_store(&relay->has_compared, true);
   worker->erasures.compared = true;
   memcpy(worker->erasures.epoch, history->epoch, sizeof history->epoch);
   return TRILHA_OK;
@@ -71,8 +73,9 @@ static trilha_status note_empty(trilha_relay_worker *worker, trilha_outbox_histo
 trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) {
   trilha_outbox_history history;
   trilha_status status = read_history(worker, &history, err);
+  const trilha_sql_history_record_move_params move = {.addresses = trilha_store_addresses(NULL, worker->store)};
   if (status == TRILHA_OK && history.unrecorded_move)
-    status = trilha_statement_on_outbox(worker->store, trilha_sql_history_record_move(), err);
+    status = trilha_statement_on_outbox(worker->store, trilha_sql_history_record_move(&move), err);
   if (status == TRILHA_OK && history.unchecked && !history.has_messages) status = note_empty(worker, &history, err);
   if (status == TRILHA_OK && must_compare(worker, &history)) status = compare(worker, &history, err);
   if (status == TRILHA_OK) worker->erasures.due = false;

@@ -91,7 +91,9 @@ static void write_holds(trilha_relay *relay, trilha_buffer *out) {
   trilha_buffer_add_char(out, '}');
 }
 
-static void beat(trilha_relay *relay, trilha_outbox_store *store) {
+static void beat(trilha_relay_worker *worker) {
+  trilha_relay *relay = worker->relay;
+  trilha_outbox_store *store = worker->store;
   TRILHA_BUFFER_SCOPED holds;
   trilha_buffer_init(&holds, 0);
   write_holds(relay, &holds);
@@ -117,6 +119,7 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   atomic_store(&relay->unheard, false);
   atomic_store(&relay->beat_logged, false);
   atomic_store(&relay->busy_beats, 0);
+  worker->erasures.due |= answer.server_us != worker->erasures.server_us; /* an idle relay gets no lease */
   declare(relay, store);
   trilha_relay_store_hung_calls(relay, store);
   trilha_relay_follow_builds(relay, store, answer.builds, said.steady);
@@ -138,7 +141,7 @@ void trilha_relay_beat(trilha_relay_worker *worker) {
   if (!atomic_compare_exchange_strong(&relay->beat_ns, &due, after_interval(now)) ||
       atomic_exchange(&relay->telling, true))
     return;
-  beat(relay, worker->store);
+  beat(worker);
   atomic_store(&relay->telling, false);
 }
 

@@ -39,9 +39,10 @@ typedef trilha_status (*trilha_relay_send_heads)(void *user, const trilha_envelo
 void trilha_relay_batch_heads(trilha_relay *relay, size_t transport, trilha_relay_send_heads send);
 
 /* Compares the outbox with the erasure ledger, and applies what it lacks. After an error the relay claims nothing, and
- * calls it again. *has_ledger becomes false if the ledger is not where it should be. */
+ * calls it again. *has_ledger becomes false if the ledger is not where it should be. When the relay `starts`, a
+ * ledger that is unnamed or another one is refused. */
 typedef trilha_status (*trilha_relay_eraser)(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox,
-                                             bool *has_ledger, trilha_error *err);
+                                             bool starts, bool *has_ledger, trilha_error *err);
 /* Before it runs. `apply` is then called before anything is sent from a database whose identity has changed and, if the
  * ledger has a location (`is_named`), at each start of the relay or of the database server. */
 void trilha_relay_set_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, bool is_named,

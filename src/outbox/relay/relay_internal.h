@@ -404,8 +404,9 @@ struct trilha_relay {
 
   trilha_relay_ledger ledger;
   trilha_relay_eraser apply_ledger; /* NULL: it cannot look for one */
-  bool names_ledger;                /* the ledger has a location */
+  bool names_ledger;                /* the ledger has a location, or needs one */
   atomic_bool misses_ledger;        /* and is not there */
+  atomic_bool has_compared;         /* from then on, a wrong ledger no longer ends the relay */
   atomic_bool copy_told;            /* that it holds inherited messages, once */
 
   bool delivers_elsewhere;                              /* trilha_relay_deliver_elsewhere() */

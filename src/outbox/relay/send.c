@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/copy_question.h"
 #include "base/error.h"
 #include "base/fault.h"
 #include "relay/relay_internal.h"
@@ -220,8 +221,7 @@ static void hold_inherited(trilha_sending *lane) {
   trilha_relay *relay = lane->round->worker->relay;
   trilha_error_clear(&lane->result.error);
   trilha_error_set(&lane->result.error, TRILHA_CONFLICT, "COPY_HELD",
-                   "this database is a copy, and the message is its original's: `trilha restore acknowledge` sends it, "
-                   "and `trilha restore detach` deletes it");
+                   "this database looks like a copy, which has inherited the message. " TRILHA_COPY_QUESTION);
   if (!atomic_exchange(&relay->copy_told, true)) {
     trilha_fields fields = {0};
     trilha_fields_error(&fields, &lane->result.error);

@@ -3,6 +3,7 @@
 
 #include "base/uuid.h"
 #include "postgres_restore_queries.h"
+#include "store/operator.h"
 #include "store/postgres/outbox/outbox.h"
 
 static trilha_status call(trilha_outbox_store *outbox, const char *query, const trilha_pg_parameters *p,
@@ -45,10 +46,13 @@ static trilha_status parts(trilha_outbox_store *any_schema, trilha_restore_part_
 
 static trilha_status state(trilha_restore_target target, trilha_restore_state *s, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_log_state, .once = true};
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_text(&p, trilha_store_addresses(target.log, target.outbox));
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_log_state, .parameters = &p, .once = true};
   trilha_status status = target.log != NULL
                              ? run_on_log(target.log, &step, 1, &r, err)
-                             : call(target.outbox, trilha_sql_postgres_restore_outbox_state, NULL, &r, err);
+                             : call(target.outbox, trilha_sql_postgres_restore_outbox_state, &p, &r, err);
   if (status != TRILHA_OK) return status;
   s->in_progress = get_time(r, 0, 0, s->started_at).data != NULL;
   trilha_restore_copy_text(s->started_by, sizeof s->started_by, trilha_pg_get_text(r, 0, 1));
@@ -59,6 +63,7 @@ static trilha_status state(trilha_restore_target target, trilha_restore_state *s
   s->sequences_behind = trilha_pg_get_i64(r, 0, 6);
   s->restored_grants = trilha_pg_get_i64(r, 0, 7);
   s->highest_reported = trilha_pg_get_i64(r, 0, 8);
+  s->is_copy = !s->in_progress && trilha_pg_get_bool(r, 0, 9);
   return TRILHA_OK;
 }
 
@@ -97,6 +102,7 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
   trilha_pg_add_text(&p, step->user);
   trilha_pg_add_text(&p, step->reason);
   add_count(&p, step->by_distance ? -1 : step->next_sequence);
+  trilha_pg_add_text(&p, trilha_store_addresses(target.log, target.outbox));
   if (target.log != NULL) {
     trilha_pg_store *s = trilha_pg_of(target.log);
     const trilha_pg_step query = {.sql = trilha_sql_postgres_restore_log_apply, .parameters = &p, .once = true};

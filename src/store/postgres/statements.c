@@ -201,5 +201,9 @@ static trilha_database_address address(trilha_store *log, trilha_outbox_store *o
   return (trilha_database_address){.name = {(const char *)s->target->login, sizeof s->target->login}};
 }
 
+static const char *addresses(trilha_store *log, trilha_outbox_store *outbox) {
+  return (log != NULL ? trilha_pg_of(log) : trilha_pg_outbox_of(outbox)->s)->target->addresses;
+}
+
 const trilha_operator_operations trilha_postgres_statements = {
-    .on_log = on_log, .on_outbox = on_outbox, .events = events, .address = address};
+    .on_log = on_log, .on_outbox = on_outbox, .events = events, .address = address, .addresses = addresses};

@@ -1,9 +1,11 @@
 /* store/postgres/target: reads the host list and the failover settings of a connection string. */
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "json/json.h"
 #include "postgres_internal.h"
 
 enum { HOST_TIMEOUT_SECONDS_MAX = 3600 };
@@ -106,6 +108,46 @@ static trilha_status identify_login(trilha_pg_target *target, const PQconninfoOp
   return trilha_buffer_check(&all, err);
 }
 
+static bool is_loopback(const char *host) {
+  return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+         (strncmp(host, "127.", strlen("127.")) == 0 && host[strspn(host, "0123456789.")] == '\0');
+}
+
+/* Loopback has one name and no port, because a development container gets a new port at each run. */
+static void add_address(trilha_buffer *list, const trilha_pg_host *host, const char *database) {
+  TRILHA_BUFFER_SCOPED address = {0};
+  const char *name = *host->name != '\0' ? host->name : host->address;
+  for (const char *c = name; *c != '\0'; c++)
+    trilha_buffer_add_char(&address, (char)(*name == '/' ? *c : tolower((unsigned char)*c)));
+  if (is_loopback(trilha_buffer_text(&address).data)) {
+    trilha_buffer_clear(&address);
+    trilha_buffer_add_format(&address, "localhost/%s", database);
+  } else {
+    trilha_buffer_add_format(&address, ":%s/%s", host->port, database);
+  }
+  trilha_buffer_add_char(list, list->size == 0 ? '[' : ',');
+  trilha_json_write_string(list, trilha_buffer_text(&address));
+  if (address.failed != TRILHA_OK) list->failed = address.failed;
+}
+
+static trilha_status list_addresses(trilha_pg_target *target, const PQconninfoOption *effective, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED list = {0};
+  const char *alias = getenv("TRILHA_DATABASE_ALIAS"), *database = value_of(effective, "dbname");
+  const trilha_pg_host whole = {value_of(effective, "host"), "", value_of(effective, "port")};
+  if (alias != NULL && *alias != '\0') {
+    trilha_buffer_add_char(&list, '[');
+    trilha_json_write_string(&list, trilha_text_of(alias));
+  } else {
+    for (size_t i = 0; i < target->host_count; i++) add_address(&list, &target->hosts[i], database);
+    if (target->host_count == 0) add_address(&list, &whole, database);
+  }
+  trilha_buffer_add_char(&list, ']');
+  const trilha_status status = trilha_buffer_check(&list, err);
+  if (status != TRILHA_OK) return status;
+  target->addresses = trilha_buffer_take(&list, NULL);
+  return target->addresses == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+}
+
 static trilha_status read_options(trilha_pg_target *target, const PQconninfoOption *given,
                                   const PQconninfoOption *effective, trilha_error *err) {
   const char *password = trilha_pg_conninfo_value(effective, "password");
@@ -119,7 +161,8 @@ static trilha_status read_options(trilha_pg_target *target, const PQconninfoOpti
   if (seconds > 0) target->host_timeout_ms = INT64_C(1000) * seconds;
   trilha_status status = take_digest(target, given, effective, err);
   if (status == TRILHA_OK) status = identify_login(target, effective, err);
-  return status == TRILHA_OK ? read_hosts(target, effective, err) : status;
+  if (status == TRILHA_OK) status = read_hosts(target, effective, err);
+  return status == TRILHA_OK ? list_addresses(target, effective, err) : status;
 }
 
 trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *conninfo, int64_t connect_timeout_ms,
@@ -146,4 +189,5 @@ void trilha_pg_target_done(trilha_pg_target *target) {
   trilha_pg_free_secret(target->password);
   free(target->hosts);
   free(target->host_texts);
+  free(target->addresses);
 }

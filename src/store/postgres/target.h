@@ -49,6 +49,7 @@ typedef struct trilha_pg_target {
   trilha_pg_host *hosts;
   size_t host_count; /* 0: libpq chooses */
   char *host_texts;  /* what `hosts` points into */
+  char *addresses;   /* a JSON array, by which the database tells its own processes from a copy's */
   trilha_pg_wanted wanted;
   unsigned char digest[TRILHA_SHA256_SIZE]; /* of the effective options, except the password */
   unsigned char login[TRILHA_SHA256_SIZE];  /* of the user, hosts, ports and database */

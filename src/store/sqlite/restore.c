@@ -107,6 +107,7 @@ static trilha_status read_state(trilha_sqlite_connection *c, trilha_restore_targ
   s->highest_reported = sqlite3_column_int64(row, 5);
   char copied_at[TRILHA_TIMESTAMP_SIZE];
   if (trilha_sqlite_time_text(row, 6, copied_at).data == NULL) return TRILHA_OK;
+  s->is_copy = !s->in_progress;
   s->unused_backup = sqlite3_column_int(row, 7) == 0;
   (void)snprintf(s->recorded_identity, sizeof s->recorded_identity, "the original file");
   (void)snprintf(s->current_identity, sizeof s->current_identity, "its backup of %s", copied_at);
@@ -115,7 +116,8 @@ static trilha_status read_state(trilha_sqlite_connection *c, trilha_restore_targ
 
 void trilha_sqlite_warn_of_change(trilha_sqlite_connection *c, trilha_restore_target target) {
   trilha_restore_state found = {0};
-  if (read_state(c, target, &found, &(trilha_error){0}) == TRILHA_OK && trilha_restore_is_unattended(&found, ""))
+  if (read_state(c, target, &found, &(trilha_error){0}) == TRILHA_OK && !found.in_progress &&
+      trilha_restore_has_new_identity(&found))
     trilha_migrations_warn_of_change(&store_of(target)->diagnostics);
 }
 

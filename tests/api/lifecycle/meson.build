@@ -22,3 +22,7 @@ test('lifecycle-unattended', python, args : [files('test_unattended.py'), exe_tr
   depends : exe_trilha, timeout : 600, priority : 1)
 test('lifecycle-old-sessions', python, args : [files('test_old_sessions.py'), exe_trilha], protocol : 'tap', suite : ['lifecycle', 'plain'],
   depends : exe_trilha, timeout : 300)
+foreach suffix, part : parts[3]
+  test('lifecycle-addresses' + suffix, python, args : [files('test_addresses.py'), exe_trilha], protocol : 'tap', suite : ['lifecycle', 'plain'],
+    depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=postgresql'], timeout : 600)
+endforeach

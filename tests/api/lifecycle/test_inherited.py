@@ -53,7 +53,7 @@ def test_inherited_messages_and_those_behind_them_wait_and_others_flow() -> None
         copy.enqueue("other", key="d")
         assert sorted(sent(copy)) == ["new reminder", "other"]
         assert [lane["held"] for lane in lanes(copy)] == ["COPY_HELD"] * 2
-        assert all("this database is a copy" in lane["error_text"] for lane in lanes(copy)), lanes(copy)
+        assert all("looks like a copy" in lane["error_text"] for lane in lanes(copy)), lanes(copy)
         for command in (("status",), ("doctor",), ("outbox", "lanes", *BILLING)):
             shown = copy.folder.run(*command, TRILHA_STORE=copy.url)
             assert "COPY_HELD" in shown.out + shown.err and "trilha restore acknowledge" in shown.out + shown.err, shown
@@ -167,7 +167,7 @@ def test_a_consumer_waits_before_an_inherited_event_and_one_that_has_none_goes_o
             assert {row["colonia"]: row["state"] for row in parsed(copy.run("consumers", "list", "--json").out)} == {"mail": "held", "stock": "stopped"}
         for command in (("status",), ("doctor",), ("consumers", "list")):
             shown = copy.folder.run(*command, TRILHA_STORE=copy.url)
-            assert all(text in shown.out + shown.err for text in ("is a copy", "trilha restore acknowledge", "trilha restore detach")), shown
+            assert all(text in shown.out + shown.err for text in ("looks like a copy", "trilha restore acknowledge", "trilha restore detach")), shown
 
 
 def test_a_waiting_consumer_gets_the_inherited_events_after_an_acknowledgement_and_none_after_a_detach() -> None:
@@ -186,6 +186,33 @@ def test_a_waiting_consumer_gets_the_inherited_events_after_an_acknowledgement_a
                 consumer.terminate()
                 consumer.communicate()
             assert handled(scene, "mail") == count and log.read_text().count("consumer.copy_held") == 1, log.read_text()
+
+
+def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> None:
+    failing = ("consume", "--colony", "mail", "--type", "pedido.criado", "--once", "--from", "start", "--each", "--shell", "exit 1")
+    retry = ("dlq", "reprocess", "--colony", "mail")
+    with Scene() as scene:
+        scene.app.install_log()
+        scene.app.publish(2)
+        scene.app.run(*failing)
+        scene.app.publish(1)
+        scene.app.run(*consume("mail", "--once"))
+        scene.folder.write("mail", "")
+        copy = dumped(scene)
+        copy.publish(1)
+        copy.run(*failing)
+        consumer = copy.start(*consume("mail"), stderr="consumer.log")
+        try:
+            wait_until(lambda: any(row.get("holder") for row in parsed(copy.run("consumers", "list", "--json").out)), "the consumer runs")
+            copy.run(*retry)
+            assert handled(scene, "mail") == 1
+            assert "COPY_HELD" in copy.run(*retry, status=1).err and handled(scene, "mail") == 1
+            copy.restore("acknowledge")
+            copy.run(*retry)
+            assert handled(scene, "mail") == 3
+        finally:
+            consumer.terminate()
+            consumer.communicate()
 
 
 @tap.only_if(KIND == "sqlite")

@@ -1,14 +1,14 @@
-# person: a backup from before the first erasure has no trace of it, and still no erasure is undone without a word.
+# person: a backup from before the first erasure has no trace of it, and the ledger still repeats it.
 import json
 
 from subject_data import ACME, BILLING, WORKER, enqueue, holding
 from support import tap
-from support.restores import Scene
+from support.restores import Scene, on_postgresql
+from test_ledger import promoted
 
 WHY = ("--reason", "test")
 WHO, STREET = "ana@example.org", "Bromelia"
-KEYS = {"TRILHA_KEYRING": "file:keys"}
-ABSENT = "no erasure ledger was found at keys.erasures"
+KEYS = {"TRILHA_KEYRING": "file:keys", "TRILHA_ERASURE_LEDGER": "keys.erasures"}
 SEND = (*WORKER, "erp", "--stdout")
 
 
@@ -38,37 +38,17 @@ def key_findings(db):
     return [row for row in rows if row["check"] == "subject keys"]
 
 
-def test_each_step_names_the_missing_ledger_and_succeeds():
+def test_a_missing_or_empty_ledger_stops_no_step_and_the_right_one_is_applied_later():
     with Scene() as scene:
         copy = before_an_erasure(scene)
         ledger = scene.folder.path / "keys.erasures"
         content = ledger.read_text()
         ledger.unlink()
-        assert ABSENT in copy.run("restore", "acknowledge", *WHY, **KEYS).err
         for step in (("restore", "begin", *WHY), ("subject", "reapply"), ("restore", "finish", *WHY)):
-            assert ABSENT in copy.run(*step, **KEYS).err, step
-        assert "no erasure ledger is configured" in copy.run("subject", "reapply").err
-        ledger.write_text("")
-        assert ABSENT in copy.run("subject", "reapply", **KEYS).err
+            copy.run(*step, **KEYS)
+        assert not ledger.exists()
         ledger.write_text(content)
         assert "ledger" not in copy.run("subject", "reapply", **KEYS).err and not holding(copy, STREET)
-
-
-def test_an_empty_ledger_database_is_no_ledger():
-    with Scene() as scene:
-        copy, home = before_an_erasure(scene), scene.database("ledger")
-        home.run("init")
-        assert "no erasure ledger was found at" in copy.run("restore", "begin", *WHY, **KEYS, TRILHA_ERASURE_LEDGER=home.url).err
-
-
-def test_a_worker_that_finds_no_ledger_after_a_failover_logs_that_without_a_warning():
-    with Scene() as scene:
-        copy = before_an_erasure(scene)
-        scene.app = copy
-        other = scene.backup("other")
-        (scene.folder.path / "keys.erasures").unlink()
-        assert "ledger" not in copy.run(*SEND, **KEYS).err
-        assert ABSENT in other.run(*SEND, "--verbose", **KEYS).err
 
 
 def test_an_installation_that_never_erased_stays_quiet():
@@ -92,9 +72,12 @@ def test_doctor_finds_the_erasure_that_the_backup_lacks():
         assert not holding(copy, STREET) and "lacks" not in str(key_findings(copy))
 
 
+@on_postgresql
 def test_a_new_erasure_after_a_failover_does_not_hide_the_lost_one():
     with Scene() as scene:
-        copy = before_an_erasure(scene)
+        install(scene)
+        copy = promoted(scene)
+        erase(scene.app)
         erase(copy, "bia@example.org")
         assert STREET not in copy.run(*SEND, **KEYS).out and not holding(copy, STREET)
 
@@ -106,8 +89,8 @@ def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
         kind = {"tipo": "later", "versao": "1.0.0", "schema": {"type": "object", "x-redacao": "manter"}}
         scene.app.run("registry", "apply", scene.folder.write("later.json", json.dumps(kind)))
         erase(scene.app)
-        for step, status in ((SEND, 4), (("restore", "begin", *WHY), 0)):
-            assert "erase those people again" in copy.run(*step, status=status, **KEYS).err, step
+        assert "erase those people again" in copy.run(*SEND, status=4, **KEYS).err
+        copy.run("restore", "begin", *WHY, **KEYS)
         assert "ERASURE_NOT_APPLIED" in copy.run("restore", "finish", *WHY, status=1, **KEYS).err
         erase(copy)
         copy.run("restore", "finish", *WHY, **KEYS)

@@ -14,6 +14,7 @@ from support.sealed_log import ANA, BIA, Log, logins
 from support.server import KIND
 
 SEND = (*WORKER, "erp", "--exec", "sh", "-c", "cat >> erp")
+UNMOUNTED = {"TRILHA_ERASURE_LEDGER": "unmounted/ledger"}
 
 
 def with_messages(scene: Scene) -> Log:
@@ -67,7 +68,7 @@ def await_erased_delivery(log: Log, *destinations: str) -> None:
 @contextlib.contextmanager
 def serving(log: Log, url: str) -> Iterator[None]:
     log.folder.write("serve.yaml", json.dumps({
-        "store": url, "keyring": "file:keys", "serve": {"status": {"port": 0}}, "sources": [{"name": "billing", "store": url, "schema": "billing"}],
+        "store": url, "keyring": "file:keys", "erasure_ledger": "keys.erasures", "serve": {"status": {"port": 0}}, "sources": [{"name": "billing", "store": url, "schema": "billing"}],
         "destinations": [{"name": name, "exec": {"command": ["sh", "-c", f"cat >> {name}"]}} for name in ("erp", "crm")]}))
     process = log.folder.start("serve", "--config", "serve.yaml", stderr="serve.log")
     try:
@@ -173,12 +174,13 @@ def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
         (log.folder.path / "keys.erasures").rename(log.folder.path / "ledger")
-        with unreachable_log(log, erasure_ledger="ledger") as worker:
+        log.env["TRILHA_ERASURE_LEDGER"] = "ledger"
+        with unreachable_log(log) as worker:
             process = log.folder.start(*worker, "erp", stderr="worker.log", **log.env)
             try:
-                wait_until(lambda: "wait for the erasure ledger" in log.run("doctor", status=1).out, "doctor names the hold")
-                log.run("subject", "reapply", TRILHA_ERASURE_LEDGER="ledger")
-                log.run("restore", "acknowledge", "--reason", "test", TRILHA_ERASURE_LEDGER="ledger")
+                wait_until(lambda: "messages to erp wait" in log.run("doctor", status=1).out, "doctor names the hold")
+                log.run("subject", "reapply")
+                log.run("restore", "acknowledge", "--reason", "test")
                 wait_until(lambda: not log.run("outbox", "lanes", *BILLING, "--destination", "erp", "--json").out, "the lanes drain")
             finally:
                 process.terminate()
@@ -187,9 +189,12 @@ def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
 
 
 def test_the_lease_of_a_dead_worker_holds_the_others_only_until_it_expires() -> None:
+    def with_a_lease(scene: Scene) -> Database:
+        scene.app.run(*WORKER, "crm", "--timeout", "1", "--lease", "7", "--exec", "sh", "-c", "kill -9 $PPID", status=-9)
+        return promoted(scene)
+
     with Scene() as scene:
-        log = after_a_lost_erasure(scene, Scene.snapshot)
-        log.db.run(*WORKER, "crm", "--timeout", "1", "--lease", "7", "--exec", "sh", "-c", "kill -9 $PPID", status=-9)
+        log = after_a_lost_erasure(scene, with_a_lease)
         log.run(*SEND)
         await_erased_delivery(log, "erp")
 
@@ -205,53 +210,58 @@ def test_a_consumer_that_opens_sealed_fields_waits_without_the_ledger() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
         waited = log.folder.run("consume", "--colony", "open", "--type", "demand", "--from", "start", "--once", "--each", "--shell", "cat",
-                                TRILHA_STORE=log.db.url, TRILHA_ERASURE_LEDGER="absent", **log.env)
+                                TRILHA_STORE=log.db.url, **log.env | UNMOUNTED)
         assert waited.status != 0 and "ERASURE_NOT_APPLIED" in waited.err and SECRET not in waited.out, waited
-        assert [state for state, _ in log.consume("closed", TRILHA_ERASURE_LEDGER="absent")] == ["redigido"]
+        assert [state for state, _ in log.consume("closed", **UNMOUNTED)] == ["redigido"]
 
 
 def test_a_replay_opens_sealed_fields_of_a_changed_database_only_with_the_ledger() -> None:
     def refuses(log: Log) -> bool:
         outcome = log.folder.run("events", "replay", "--type", "demand", "--colony", "open",
-                                 TRILHA_STORE=log.db.url, TRILHA_ERASURE_LEDGER="absent", **log.env)
+                                 TRILHA_STORE=log.db.url, **log.env | UNMOUNTED)
         return outcome.status != 0 and "ERASURE_NOT_APPLIED" in outcome.err and not outcome.out
 
     with Scene() as scene:
         log = after_a_lost_erasure(scene, Scene.backup)
-        assert refuses(log) and [state for state, _ in log.opened()] == ["apagado"]
-        log.run("restore", "begin", "--reason", "test", status=2, TRILHA_ERASURE_LEDGER="absent")
+        assert refuses(log)
+        log.run("restore", "begin", "--reason", "test", status=2, **UNMOUNTED)
         assert refuses(log)
         log.run("restore", "finish", "--reason", "test", "--grants", "confirm")
-        assert not refuses(log)
+        assert not refuses(log) and [state for state, _ in log.opened()] == ["apagado"]
 
 
-def test_reapply_fails_while_an_outbox_would_wait_for_a_ledger_that_nobody_has_created() -> None:
+def test_reapply_fails_while_an_outbox_would_wait_for_a_lost_ledger() -> None:
     with Scene() as scene:
         log = Log(scene, STRICT)
+        (log.folder.path / "keys.erasures").unlink()
         log.db.install()
         enqueue(log.db, BIA)
         log.db = promoted(scene)
         assert waits(once(log.db))
         assert "ERASURE_LEDGER_MISSING" in log.db.run("subject", "reapply", status=2).err
-        assert "trilha subject ledger --rebuild --reason" in log.run("subject", "reapply", status=2).err
+        assert "trilha subject ledger --rebuild" in log.run("subject", "reapply", status=2).err
         log.run("subject", "ledger", "--rebuild", "--reason", "nobody was erased")
         log.run("subject", "reapply")
         assert BIA["text"] in once(log.db).out
 
 
-def test_a_plain_copy_is_compared_with_the_ledger_at_the_start() -> None:
+def test_a_plain_copy_that_lacks_an_erasure_waits_for_a_person() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene, Scene.snapshot)
-        assert "applied again" in log.run(*SEND).err
+        assert waits(once(log.db, **log.env))
+        waited = log.folder.run("consume", "--colony", "open", "--type", "demand", "--from", "start", "--once", "--each", "--shell", "cat",
+                                TRILHA_STORE=log.db.url, **log.env)
+        assert waits(waited) and not log.tombstones()
+        log.run("subject", "reapply")
+        log.run(*SEND)
         await_erased_delivery(log, "erp")
-    with Scene() as scene:
-        assert [state for state, _ in after_a_lost_erasure(scene, Scene.snapshot).consume("open")] == ["apagado"]
+        assert [state for state, _ in log.consume("open")] == ["apagado"]
 
 
 def test_a_worker_without_the_ledger_waits_until_an_operator_applies_it() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
-        assert waits(once(log.db)) and waits(once(log.db, TRILHA_ERASURE_LEDGER="absent", **log.env))
+        assert waits(once(log.db)) and waits(once(log.db, **log.env | UNMOUNTED))
         for command in ("status", "doctor"):
             shown = log.folder.run(command, TRILHA_STORE=log.db.url)
             assert "ERASURE_NOT_APPLIED" in shown.out + shown.err and "trilha subject reapply" in shown.out + shown.err, shown
@@ -311,9 +321,7 @@ def test_doctor_names_a_worker_without_the_ledger_before_any_failover() -> None:
     with Scene() as scene:
         log = Log(scene, STRICT)
         log.db.install()
-        for number, (env, lacks) in enumerate((({}, True), (log.env, True), (log.env, False))):
-            if not lacks:
-                log.run("subject", "ledger", "--rebuild", "--reason", "first use")
+        for number, (env, lacks) in enumerate((({}, True), (log.env | UNMOUNTED, True), (log.env, False))):
             enqueue(log.db, BIA)
             process = log.db.start(*(word for word in SEND if word != "--once"), stderr="worker.log", **env)
             try:

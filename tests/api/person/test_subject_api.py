@@ -15,7 +15,7 @@ def test_an_operator_reports_exports_and_erases_within_the_tenants_of_the_token(
             return server.ask(ROUTE + verb, {"subject": WHO, "reason": "ticket 7", **body}, status=status, token=token)
 
         def configure(more):
-            server.store.write("trilha.yaml", original + "keyring: file:keys\n" + more)
+            server.store.write("trilha.yaml", original + "keyring: file:keys\nerasure_ledger: keys.erasures\n" + more)
             assert server.reload()
         everyone, acme = server.issue("--tenant", "*", "--subject", "ana"), server.issue("--tenant", "acme", "--subject", "bia")
         viewer = server.issue("--role", "viewer", "--tenant", "*")
@@ -64,7 +64,7 @@ def test_a_damaged_id_is_refused_and_a_real_one_with_a_point_is_not() -> None:
     digits = {"type": "object", "properties": {"who": {"x-redacao": {"selar": {"titular": "/who", "forma": "digitos"}}}}}
     with Checked() as server:
         server.succeed("keyring", "add", "keys", "--kid", "one")
-        server.store.write("trilha.yaml", (server.store.path / "trilha.yaml").read_text() + "keyring: file:keys\n")
+        server.store.write("trilha.yaml", (server.store.path / "trilha.yaml").read_text() + "keyring: file:keys\nerasure_ledger: keys.erasures\n")
         assert server.reload()
         server.succeed("registry", "apply", server.store.write("a.json", json.dumps({**TYPE, "schema": digits})))
         for who in ("175", "28.5", WHO):

@@ -9,7 +9,7 @@ import tempfile
 import uuid
 
 from mock_bucket import KEY, SECRET, Bucket
-from support import postgres, program, tap
+from support import lossy_server, postgres, program, tap
 from support.archive import KIND, MARKER, TYPES, Log, Scene, on_postgresql
 from support.stores import parsed
 
@@ -208,7 +208,10 @@ def test_a_copy_of_the_database_cannot_write_to_the_archive():
         (s.folder.path / "alias").symlink_to("cold")
         refused(copy, "ARCHIVE_NOT_OWNER", to="alias")
         assert "ARCHIVE_NOT_OWNER" in copy.run("archive", "adopt", "--to", "alias", "--yes", status=1).err
-        assert "--take-over" in finding(copy)["fix"] and "--yes" not in finding(copy)["fix"]
+        if s.log.is_sqlite:
+            assert "--take-over" in finding(copy)["fix"] and "--yes" not in finding(copy)["fix"]
+        else:
+            assert copy.run("doctor", status=1).out.count("production or a copy") == 1
         untouched = contents(s.folder.path / "cold")
         assert "stays in" in copy.run("archive", "adopt", "--to", "own", "--allow-missing", "--yes").out
         copy.archive(to="own")
@@ -508,7 +511,7 @@ def test_a_publisher_that_cannot_read_the_archive_is_told_that_the_id_is_stored(
 
 
 @on_postgresql
-def test_a_promoted_standby_goes_on_and_a_copied_data_directory_does_not():
+def test_a_promoted_standby_goes_on_unless_it_is_reached_at_a_new_address():
     def tool(name, *words):
         return subprocess.run([program.ROOT / "tools" / name, *words], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
@@ -528,11 +531,12 @@ def test_a_promoted_standby_goes_on_and_a_copied_data_directory_does_not():
             b.archive("--before", "2024-02-01")
             assert contents(folder.path / "cold") == untouched, "a promoted copy for tests may look the same, so an idle run claims nothing"
             assert "events archived: 3" in b.archive().out
-            for host in ("host || '{\"directory\": \"/other\", \"started\": 1}'", "host - 'directory' || '{\"port\": \"1\"}'"):
-                b.sql("UPDATE core.archive_claim SET host = " + host)
-                refused(b, "ARCHIVE_NOT_OWNER")
-            b.sql("UPDATE core.archive_claim SET host = host || jsonb_build_object('directory', current_setting('data_directory'))")
-            assert "events archived: 1" in b.archive(*ALL).out, "after a restart on another port"
+            b.sql("UPDATE core.known_address SET server_started_at = '2020-01-01'",
+                  "UPDATE core.archive_claim SET host = host || '{\"started\": 1}'")
+            moved = Log(folder, lossy_server.under_name(b.url, "new.example"))
+            refused(moved, "ARCHIVE_NOT_OWNER")
+            moved.restore("acknowledge")
+            assert "events archived: 1" in moved.archive(*ALL).out
             postgres.disconnect(b.url)
         finally:
             tool("private-replica", "stop", pair)

@@ -21,6 +21,7 @@ CHUNK = 20000  # events of one publisher
 CONSUMED = 50  # these go to a handler program; the others have the type `bulk`, and a replay opens them
 SERVE = """serve: {status: {port: 0}}
 keyring: file:keys
+erasure_ledger: keys.erasures
 consumers:
   - {colony: COLONY, types: [demand], from: start, batch: 1000, command: [PYTHON, handler.py]}
 """

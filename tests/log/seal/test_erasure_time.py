@@ -28,9 +28,9 @@ class Site(Log):
         super().__init__(scene, **env)
         self.db.install("bus")
         self.ledger = self.folder.path / "keys.erasures"
-        # What a process has whose keyring comes from a variable.
+        # What a process has whose keyring comes from a variable. On PostgreSQL it must name a ledger, which may be out of reach.
         keys = [line for line in (self.folder.path / "keys").read_text().splitlines() if not line.startswith("#")]
-        self.no_ledger = {"TRILHA_KEYRING": "env:KEYS", "KEYS": keys[-1]}
+        self.no_ledger = {"TRILHA_KEYRING": "env:KEYS", "KEYS": keys[-1], "TRILHA_ERASURE_LEDGER": "" if KIND == "sqlite" else "unmounted/ledger"}
 
     def send(self, *payloads, tenant="acme", **more):
         return self.publish(*payloads, fields={"tenant_id": tenant}, **more)
@@ -131,11 +131,11 @@ def test_an_erasure_that_is_applied_late_destroys_only_what_came_before_it():
         site.send(person("ana", "no ledger"), **site.no_ledger)
         site.send(person("ana", "with ledger"))
         expected = [ERASED, ERASED, ERASED, whole("bia", "after"), whole("ana", "no ledger"), whole("ana", "with ledger")]
-        assert site.opened() == expected
+        assert "ERASURE_NOT_APPLIED" in site.run("events", "replay", "--type", "demand", "--colony", "open", status=4).err
         site.run("subject", "reapply", status=-9, TRILHA_FAULT="seal.reapply.before_reseal=kill")
         assert site.opened() == expected and site.keys()["ledger_pending"] != 0
         site.run("subject", "reapply")
-        site.env |= site.no_ledger
+        with_ledger, site.env = site.env, site.no_ledger
         assert site.opened() == expected
         assert not old_keys & (site.wrapped_keys() | {text for text, in site.db.sql("SELECT ciphertext FROM {core}resealed_value")})
 
@@ -143,7 +143,7 @@ def test_an_erasure_that_is_applied_late_destroys_only_what_came_before_it():
         until = max(e["payload"]["apagado_ate"] for e in events if e["tipo"] == TOMBSTONE)
         stored = [e["criado_em"] for e in events if e["tipo"] == "demand"]
         assert stored[0][:-1] < until[:-1] < stored[3][:-1], "the tombstones come last, and their time separates the events"
-        site.forget("ana", TRILHA_KEYRING="file:keys")
+        site.forget("ana", **{"TRILHA_ERASURE_LEDGER": "", **with_ledger})
         assert site.opened() == [ERASED, ERASED, ERASED, whole("bia", "after"), ERASED, ERASED]
 
 
@@ -177,7 +177,7 @@ def test_a_restore_stops_without_the_right_ledger_until_the_loss_is_accepted():
             assert "ERASURE_LEDGER_MISSING" in site.restore(step, status=2).err
         assert "--accept-ledger-loss" in site.restore("begin", status=2, **site.no_ledger).err
         assert "ERASURE_LEDGER_MISSING" in site.forget("ana", status=2).err and not site.ledger.exists()
-        own = json.loads(empty)["of"]
+        own = parsed(empty)[0]["ledger_id"]
         for text, code, status in (("", "MISSING", 2), (empty, "INCOMPLETE", 1), (empty.replace(own, own[::-1]), "FOREIGN", 1)):
             site.ledger.write_text(text)
             assert f"ERASURE_LEDGER_{code}" in site.restore("begin", status=status).err
@@ -198,31 +198,27 @@ def test_the_ledger_is_rebuilt_from_the_database_and_that_of_0_2_0_is_read():
         site = Site(scene)
         site.send(person("ana", "before"), person("bia", "before"))
         backup = scene.backup()
-        site.ledger.unlink()  # as release 0.2.0 leaves it until the first erasure
-        site.send(person("cid", "runs"))
-        site.run("doctor")
         site.forget("ana")
         entry = site.ledger.read_text().splitlines(True)[-1]
         site.ledger.unlink()
         assert "subject ledger --rebuild" in site.run("doctor", status=1).out
         site.run("subject", "ledger", "--rebuild", *WHY)
-        assert site.ledger.read_text().splitlines(True)[1:] == [entry] and site.audited("trilha.ledger.rebuilt") == 1
+        assert site.ledger.read_text().splitlines(True)[1:-1] == [entry] and site.audited("trilha.ledger.rebuilt") == 1
         site.run("doctor")
         site.ledger.write_text(entry)
         site.db = backup
+        site.db.sql("DELETE FROM {core}subject_key_state WHERE name = 'ledger_id'")
         site.restore("begin")
         assert site.opened() == [ERASED, whole("bia", "before")]
 
 
-def test_a_ledger_that_was_copied_badly_or_lies_on_another_machine_is_noticed():
+def test_a_ledger_that_was_copied_badly_is_noticed():
     with Scene() as scene:
         site = Site(scene)
         site.send(person("ana", "before"))
         backup = scene.backup()
-        assert "was created" in site.forget("ana", TRILHA_ERASURE_LEDGER="laptop").err
-        assert "another ledger" in site.send(person("bia", "x")).err
-        assert "another ledger" not in site.send(person("bia", "x"), TRILHA_ERASURE_LEDGER="laptop").err
-        text = (site.folder.path / "laptop").read_text()
+        site.forget("ana")
+        text = site.ledger.read_text()
         site.db = backup
         for joined in (text.replace("\n", "\r"), text.splitlines(True)[0] + text.replace("\n", "")):
             site.ledger.write_bytes(joined.encode())
@@ -276,7 +272,6 @@ def test_an_original_skips_the_erasures_in_a_ledger_that_its_detached_copy_began
     for in_database in (False, True):
         with Scene() as scene:
             site, original = Site(scene), scene.app
-            unsealed = scene.backup("unsealed")
             site.send(person("ana", "stays"), person("bia", "goes"))
             backup = scene.backup()
             site.ledger.unlink()
@@ -286,13 +281,11 @@ def test_an_original_skips_the_erasures_in_a_ledger_that_its_detached_copy_began
                 site.env["TRILHA_ERASURE_LEDGER"] = home.url
             site.db = detach_copy_of(scene, original, "staging")
             site.forget("ana")
-            site.db = original
-            assert site.opened() == [whole("ana", "stays"), whole("bia", "goes")]
-            site.db = unsealed
-            assert "no erasure ledger was found" in site.restore("begin").err
             site.db = backup
-            assert "ERASURE_LEDGER_MISSING" in site.restore("begin", status=2).err
+            assert "ERASURE_LEDGER_FOREIGN" in site.restore("begin", status=1).err
             site.db = original
+            site.run("subject", "ledger", "--rebuild", *WHY)
+            assert site.opened() == [whole("ana", "stays"), whole("bia", "goes")]
             site.forget("bia")
             site.run("subject", "reapply")
             site.db = backup
@@ -306,6 +299,7 @@ def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_or
         site, people, backups = Site(scene), ("ana", "bia", "cid"), []
         site.send(*(person(who, "stays") for who in people))
         original = site.db
+        site.folder.write("ana", site.ledger.read_text())
         staging = detach_copy_of(scene, original, "staging")
         for who, site.db in zip(people, (original, staging, detach_copy_of(scene, staging, "laptop")), strict=True):
             scene.app = site.db
@@ -318,7 +312,7 @@ def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_or
                 assert ("a detached copy wrote" in site.run("subject", "reapply").err) == (erased < 3)
                 assert site.opened() == [ERASED] * erased + [whole(who, "stays") for who in people[erased:]]
         # The members of an ordinary erasure name no real key.
-        assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1])} == {("0" * 32, "none")}
+        assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1]) if "ledger_id" not in line} == {("0" * 32, "none")}
 
 
 def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
@@ -362,15 +356,15 @@ def test_the_ledger_can_live_in_a_database_of_its_own():
         home = scene.database("ledger")
         home.run("init")
         site = Site(scene, TRILHA_ERASURE_LEDGER=home.url)
-        site.env |= site.no_ledger
+        site.env = site.no_ledger | {"TRILHA_ERASURE_LEDGER": home.url}
         site.send(person("ana", "before"), person("bia", "before"))
         backup = scene.backup()
         site.forget("ana")
-        assert home.number("SELECT count(*) FROM {core}erasure_ledger") == 2 and not site.ledger.exists()
+        assert home.number("SELECT count(*) FROM {core}erasure_ledger") == 3 and not site.ledger.exists()
         assert "ERASURE_LEDGER_NOT_SEPARATE" in site.forget("bia", status=2, TRILHA_ERASURE_LEDGER=site.db.url).err
         site.db = backup
-        assert site.opened() == [ERASED, whole("bia", "before")]
         site.restore("begin")
+        assert site.opened() == [ERASED, whole("bia", "before")]
         assert len(site.wrapped_keys()) == 1 and len(site.tombstones()) == 1 and site.keys()["ledger_state"] == "ok"
 
 

@@ -23,7 +23,7 @@ def test_the_configuration_file_names_the_key_database_and_the_ledger():
         keys.run("init")
         settings = f"key_database: '{keys.url}'\nerasure_ledger: book\n"
         scene.folder.write("trilha.yaml", settings + CONSUMER)
-        log = Log(scene)
+        log = Log(scene, TRILHA_ERASURE_LEDGER="")
         log.publish(ANA, BIA)
         assert log.db.number("SELECT count(*) FROM {core}subject_key") == 0 and keys.number("SELECT count(*) FROM {core}subject_key") == 3
         backup = scene.backup()

@@ -146,13 +146,13 @@ def test_an_erasure_survives_the_restore_of_an_older_backup():
         log.erase("ana")
         log.db = backup
         erased = [("apagado", {"kind": "road"}), ("completo", BIA)]
-        assert log.opened() == erased and log.keys()["ledger_pending"] == 1
+        assert "ERASURE_NOT_APPLIED" in log.run("events", "replay", "--colony", "open", status=4).err and log.keys()["ledger_pending"] == 1
         assert "subject reapply" in log.run("doctor", status=1).out
         log.run("restore", "begin", "--reason", "test")
         assert "colony open" in log.run("restore", "finish", "--reason", "test").err
         assert len(log.tombstones()) == 1 and log.keys()["ledger_pending"] == 0
         assert log.db.number("SELECT count(*) FROM {core}audit_log WHERE action = 'trilha.erasure.reapplied'") == 1
-        (log.folder.path / "keys.erasures").unlink()
+        log.env["TRILHA_ERASURE_LEDGER"] = "unmounted/ledger"
         assert log.opened() == erased
 
 
@@ -179,12 +179,14 @@ def test_a_kill_at_each_step_leaves_no_event_without_its_key_and_no_half_erasure
         log.publish(*({"who": step} for step in steps))
         for step in steps:
             log.erase(step, status=-9, TRILHA_FAULT=f"seal.erase.{step}=kill")
-        assert [state for state, _ in log.opened()] == 2 * ["completo"] + 3 * ["apagado"]
+        stopped = log.run("events", "replay", "--colony", "open", status=4)
+        assert "ERASURE_NOT_APPLIED" in stopped.err and stopped.out.count("completo") == 2 and "after_ledger" not in stopped.out
         with open(log.folder.path / "keys.erasures", "a") as ledger:
             ledger.write('{"erased_at":"20')  # a write that was cut short
         log.erase("before_ledger")
         log.run("subject", "reapply")
         assert len(log.tombstones()) == 4 and log.keys()["erased"] == log.keys()["ledger_entries"] == 4
+        assert [state for state, _ in log.opened()] == ["completo"] + 4 * ["apagado"]
 
 
 def test_a_running_publisher_and_reader_see_an_erasure_when_it_returns():

@@ -21,7 +21,7 @@ EXPECTED = {
     ("v=ação \U0001f33f",): "text", ('v=x" || true || "\\=\n$v',): "marks", ("v=1",): "", ("v=2",): "twice", ("v=7",): "list", ("v=[7]",): "json",
     ("v.w=7",): "object items", ("v.w=8",): "items", ("v.w=9",): "", ("v.w=8", "v.x=1"): "items", ("v=7", "v=b"): "",
     (r"a\.b=1", r"a\=b=1", '"=1', "last=1"): "names", ("a.b=1",): "nested"}
-KEYS = {"TRILHA_KEYRING": "file:keys"}
+KEYS = {"TRILHA_KEYRING": "file:keys", "TRILHA_ERASURE_LEDGER": "keys.erasures"}
 
 
 def test_every_way_of_storing_gives_the_expected_events():

@@ -56,6 +56,12 @@ internal sealed class Declaration
 
     public async Task<Declared> DeclareAsync()
     {
+        if (relay.Erasures is { } erasures)
+            await OutboxJobs
+                .RunBlocking(() =>
+                    RelayHandle.CallWithoutRelay<object?>("checkLedger", new LedgerArguments(relay.Url, erasures))
+                )
+                .ConfigureAwait(false);
         var result = IsNeeded
             ? await OutboxJobs
                 .RunBlocking(() =>

@@ -136,7 +136,9 @@ internal sealed class OutboxRelay(
                 or "SCHEDULE_NAME_TAKEN"
                 or "BACKFILL_REFUSED"
                 or "BACKFILL_FROM_INVALID"
-                or "DESTINATIONS_MAX";
+                or "DESTINATIONS_MAX"
+                or "ERASURE_LEDGER_MISSING"
+                or "ERASURE_LEDGER_FOREIGN";
 
     private static bool IsOutage(TrilhaException error) => error.IsTransient || error.Code == "STORE_UNAVAILABLE";
 

@@ -209,6 +209,7 @@ class RelayStarter implements OnApplicationBootstrap {
     for (const { instance } of providersOf(this.modules)) if (isClient(instance)) guardPool(instance);
     await within(OUTBOX_WAIT_MS, this.checkClients());
     if (relay === false) return;
+    await within(OUTBOX_WAIT_MS, this.checkLedger());
     const items = this.methods?.items ?? itemsOf(this.options, this.modules);
     const options = { ...relay, ...locationOf(this.options), ...this.destinationHandlers(items) };
     const hasDestination =
@@ -269,6 +270,14 @@ class RelayStarter implements OnApplicationBootstrap {
     } catch {
       return this.outbox.startRelay(this.bus, options); // throws any other error again
     }
+  }
+
+  /** A bus with a log has checked its erasure ledger when it opened. */
+  private async checkLedger(): Promise<void> {
+    const { options, bus } = this;
+    if (!EventBusService.isOpened(bus)) return;
+    const erasures = bus.session.erasures();
+    if (erasures) await bus.session.job('checkLedger', { url: urlOf(options, bus), erasures });
   }
 
   /** An instance that neither installs nor relays needs no url. */

@@ -270,6 +270,7 @@ export class Session implements Acknowledger {
       session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
       if (options.archive) await session.job('configureArchive', options.archive);
       if (types !== undefined) await session.job('registerTypes', { ...types, user: options.user });
+      if (session.hasLog && (options.keyring ?? options.keys) !== undefined) await session.job('checkLedger', {});
     } catch (error) {
       await session.close();
       throw error;

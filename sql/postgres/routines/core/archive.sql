@@ -194,7 +194,7 @@ CREATE OR REPLACE FUNCTION core.archive_horizon() RETURNS bigint LANGUAGE sql ST
     WHERE h.keys_swept_to IS NOT NULL
 $$;
 
--- Where this database runs. What the server does not reveal is left out.
+-- replaced in: 0.9.0
 CREATE OR REPLACE FUNCTION core.archive_host() RETURNS jsonb
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -209,9 +209,32 @@ BEGIN
 END
 $$;
 
--- How this database relates to the archive's owner. same: the very server process. successor: restarted, promoted, or a
--- standby. detached: made a copy on purpose. copy: anything else. Before the first claim, the owner is the database
--- that `trilha init` or `trilha restore` last recorded. No locks.
+-- Where a claim is made. What the server does not reveal is left out.
+CREATE OR REPLACE FUNCTION core.archive_host(p_addresses jsonb) RETURNS jsonb
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT jsonb_strip_nulls(jsonb_build_object('system', substring(i.identity FROM 'system (-?\d+)'), 'database',
+        substring(i.identity FROM 'database \d+, table \d+'), 'started', extract(epoch FROM pg_postmaster_start_time()),
+        'addresses', p_addresses))
+    FROM core.restore_identity() i (identity)
+$$;
+
+-- How this database relates to the archive's owner. detached: made a copy on purpose. same: this run of the server made
+-- the last claim. copy: an unanswered copy, unless it made that claim itself. successor: anything else. No locks.
+CREATE OR REPLACE FUNCTION core.archive_kinship(p_addresses jsonb) RETURNS text
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE
+        WHEN EXISTS (SELECT FROM core.copy_detached d WHERE d.archive_claim >= coalesce(c.confirmed, 0)) THEN 'detached'
+        WHEN c.host @> (h.here - 'addresses') THEN 'same'
+        WHEN c.host @> (h.here - 'started') THEN 'successor'
+        WHEN EXISTS (SELECT FROM core.inheritance(p_addresses)) THEN 'copy'
+        ELSE 'successor'
+    END
+    FROM core.archive_host(p_addresses) h (here)
+    LEFT JOIN (SELECT * FROM core.archive_claim k WHERE k.confirmed IS NOT NULL ORDER BY k.confirmed DESC LIMIT 1) c
+        ON true
+$$;
+
+-- replaced in: 0.9.0
 CREATE OR REPLACE FUNCTION core.archive_kinship() RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE

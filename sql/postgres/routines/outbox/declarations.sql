@@ -408,15 +408,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_handlers()
     ORDER BY d.name
 $$;
 
--- Records an announced move as its first write would, so that an idle outbox does not look like a copy once the
--- announcement has expired. No locks.
-CREATE OR REPLACE FUNCTION {{p}}outbox_move_record() RETURNS void
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
-END
-$$;
-
 -- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
 -- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
 CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text, p_steady boolean) RETURNS bigint

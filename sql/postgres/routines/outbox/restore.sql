@@ -311,12 +311,7 @@ BEGIN
         SET state = 'R', lease_owner = NULL, due_at = clock_timestamp()
         WHERE state = 'L';
     END IF;
-    IF p_action IN ('started', 'finished', 'acknowledged') THEN
-        UPDATE {{p}}outbox_lane l
-        SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL
-        WHERE l.state = 'R' AND l.error_code = 'COPY_HELD';
-        IF FOUND THEN PERFORM {{p}}outbox_hint(); END IF;
-    END IF;
+    IF p_action IN ('started', 'finished', 'acknowledged') THEN PERFORM {{p}}outbox_wake_inherited(); END IF;
     IF p_action = 'finished' THEN
         IF p_grants = 'revoke' THEN
             LOCK TABLE {{p}}outbox_service_change IN SHARE ROW EXCLUSIVE MODE;
@@ -333,6 +328,8 @@ BEGIN
     VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM {{p}}outbox_restore_step s), p_action,
         {{p}}outbox_restore_identity(), minimum, newest, last_grant, p_destination, p_unsettled, p_missing, p_highest,
         p_grants, p_user, p_reason);
+    INSERT INTO {{p}}outbox_step_writer (step, written_by)
+    SELECT s.id, s.xmin::text FROM {{p}}outbox_restore_step s ORDER BY s.id DESC LIMIT 1;
 END
 $$;
 

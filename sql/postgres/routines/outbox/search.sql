@@ -98,9 +98,9 @@ $$;
 -- What a relay must know of this database's past; store/history.h describes the columns. An epoch ends with each change
 -- of identity, and with each `restore begin`. No locks. Reads small tables, and one row each of the messages, the
 -- delayed messages and the erasures.
-CREATE OR REPLACE FUNCTION {{p}}outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean,
-    OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint,
-    OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
+CREATE OR REPLACE FUNCTION {{p}}outbox_history(p_addresses jsonb, OUT epoch text, OUT restoring boolean,
+    OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean, OUT has_log boolean,
+    OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
 DECLARE
     present CONSTANT text := {{p}}outbox_restore_identity();
@@ -132,14 +132,25 @@ BEGIN
         SELECT FROM pg_class c
         JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE n.nspname = 'core' AND c.relname = 'subject_key');
-    IF changed THEN inherited_until_us := {{p}}outbox_to_us({{p}}outbox_inherited_until()); END IF;
-    unrecorded_move := unnoticed AND ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL;
+    IF changed OR {{p}}outbox_address_is_new(p_addresses) THEN
+        inherited_until_us := {{p}}outbox_to_us({{p}}outbox_inherited_until(p_addresses));
+    END IF;
+    unrecorded_move := {{p}}outbox_address_is_unrecorded(p_addresses)
+        OR (unnoticed AND ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL);
     server_us := {{p}}outbox_to_us(pg_postmaster_start_time());
     SELECT count(*)
     INTO workers_without_ledger
     FROM {{p}}outbox_worker w
     WHERE w.expected_by >= clock_timestamp() AND w.has_ledger IS NOT TRUE;
 END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean,
+    OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint,
+    OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT * FROM {{p}}outbox_history(NULL)
 $$;
 
 -- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data.

@@ -412,7 +412,7 @@ BEGIN
                 -- this one goes on instead of waiting.
                 BEGIN
                     LOCK TABLE {{p}}outbox_restore_step IN ROW EXCLUSIVE MODE NOWAIT;
-                    IF {{p}}outbox_inherited_until() IS NOT NULL THEN asides := asides || i; END IF;
+                    IF {{p}}outbox_inherited_until('[]') IS NOT NULL THEN asides := asides || i; END IF;
                 EXCEPTION WHEN lock_not_available THEN NULL;
                 END;
                 CONTINUE;

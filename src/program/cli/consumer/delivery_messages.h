@@ -2,6 +2,8 @@
 #ifndef TRILHA_CLI_CONSUMER_DELIVERY_MESSAGES_H
 #define TRILHA_CLI_CONSUMER_DELIVERY_MESSAGES_H
 
+#include "base/copy_question.h"
+
 #define SAY_COMMAND_MISSING                                          \
   "a handler is required: --exec PROGRAM ARGUMENT… or --shell LINE", \
       "falta o handler: --exec PROGRAMA ARGUMENTO… ou --shell LINHA"
@@ -29,11 +31,9 @@
 #define SAY_CONSUMERS_HELD                                                        \
   "held: a restore is in progress; consumers wait until `trilha restore finish`", \
       "retido: há uma restauração em andamento; os consumidores esperam até `trilha restore finish`"
-#define SAY_CONSUMERS_IN_COPY                                                                                              \
-  "held: this database is a copy; consumers wait until `trilha restore acknowledge` or, in staging, `trilha restore "      \
-  "detach`",                                                                                                               \
-      "retido: este banco é uma cópia; os consumidores esperam até `trilha restore acknowledge` ou, em homologação, " \
-      "`trilha restore detach`"
+#define SAY_CONSUMERS_IN_COPY                                     \
+  "held: this database looks like a copy. " TRILHA_COPY_QUESTION, \
+      "retido: este banco parece uma cópia. " TRILHA_COPY_QUESTION_PT
 #define SAY_CURSORS_NEED_REPAIR                                                                     \
   "a cursor was lost or does not fit the log: `trilha consumers repair --colony %s --reason TEXT`", \
       "um cursor foi perdido ou não bate com o log: `trilha consumers repair --colony %s --reason TEXTO`"

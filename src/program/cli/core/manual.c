@@ -35,6 +35,9 @@ static const term ENVIRONMENT[] = {
     {"TRILHA_KEY_DATABASE", "The URL of a separate database for the subject keys. It overrides key_database."},
     {"TRILHA_ERASURE_LEDGER",
      "The file of erasures, or the URL of a database that holds nothing else. It overrides erasure_ledger."},
+    {"TRILHA_DATABASE_ALIAS",
+     "A name that stands for the address of a PostgreSQL database, on a platform that changes the address by itself. "
+     "Give a copy another one."},
     {"TRILHA_KAFKA", "The configuration's section kafka, as JSON. It takes precedence over the file."},
     {"OTEL_EXPORTER_OTLP_ENDPOINT",
      "Where commands that publish or consume send spans and metrics over OTLP/HTTP, as telemetry.otlp.endpoint. "

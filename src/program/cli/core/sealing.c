@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/store_url.h"
 #include "trilha/subject.h"
 
 enum { FILE_MAX = 1 << 20 };
@@ -34,6 +35,7 @@ static trilha_status load_setting(const trilha_cli *cli, trilha_text yaml, trilh
 void trilha_cli_find_ledger(const trilha_cli *cli, const trilha_config *service, const char *keyring,
                             trilha_buffer *out) {
   static const char file[] = "file:";
+  const char *store = service == NULL ? cli->store_url : trilha_config_text(service, TRILHA_SETTING_STORE).data;
   TRILHA_BUFFER_SCOPED yaml = {0};
   trilha_config *own = NULL;
   if (service == NULL && cli->config_path != NULL &&
@@ -44,7 +46,8 @@ void trilha_cli_find_ledger(const trilha_cli *cli, const trilha_config *service,
       config == NULL ? getenv("TRILHA_ERASURE_LEDGER") : trilha_config_text(config, TRILHA_SETTING_ERASURE_LEDGER).data;
   if (named != NULL && *named != '\0')
     trilha_buffer_add_string(out, named);
-  else if (keyring != NULL && strncmp(keyring, file, strlen(file)) == 0)
+  else if (keyring != NULL && strncmp(keyring, file, strlen(file)) == 0 &&
+           trilha_store_url_kind(trilha_text_of(store)) != TRILHA_STORE_KIND_POSTGRES)
     trilha_buffer_add_format(out, "%s" TRILHA_LEDGER_SUFFIX, keyring + strlen(file));
   trilha_config_free(own);
 }

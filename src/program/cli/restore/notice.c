@@ -25,12 +25,13 @@ void trilha_cli_hint_restore(trilha_cli *cli, trilha_outbox *outbox) {
   const trilha_restore_state state = read_state(outbox);
   if (state.in_progress)
     trilha_cli_hint(cli, SAY_HELD_RESTORE);
+  else if (state.is_copy)
+    trilha_cli_hint(cli, SAY_HELD_COPY);
   else if (state.identity_changed)
     trilha_cli_hint(cli, SAY_IDENTITY_CHANGED);
   trilha_outbox_holds holds = {0};
   if (state.in_progress || !state.identity_changed || trilha_inspect_holds(outbox, &holds, NULL) != TRILHA_OK) return;
   if (holds.awaits_ledger) trilha_cli_hint(cli, SAY_HELD_LEDGER);
-  if (holds.is_copy) trilha_cli_hint(cli, SAY_HELD_COPY);
 }
 
 bool trilha_cli_log_restore(const trilha_outbox_options *options, const char *source) {
@@ -47,6 +48,7 @@ bool trilha_cli_log_restore(const trilha_outbox_options *options, const char *so
                 "a restore is in progress; nothing is sent until `trilha restore finish`", &fields);
   else if (state.identity_changed)
     trilha_emit(&options->diagnostics, TRILHA_WARNING, "relay.database_changed",
-                (trilha_cli_words){SAY_IDENTITY_CHANGED}.en, &fields);
+                state.is_copy ? (trilha_cli_words){SAY_HELD_COPY}.en : (trilha_cli_words){SAY_IDENTITY_CHANGED}.en,
+                &fields);
   return state.in_progress;
 }

@@ -4,14 +4,13 @@
 #ifndef TRILHA_CLI_RESTORE_NOTICE_H
 #define TRILHA_CLI_RESTORE_NOTICE_H
 
+#include "base/copy_question.h"
 #include "cli/core/cli_internal.h"
 #include "trilha/outbox.h"
 
-#define SAY_HELD_COPY                                                                                                 \
-  "COPY_HELD: this database is a copy, so the messages that it inherited wait. `trilha restore acknowledge --reason " \
-  "TEXT` sends them; in staging, `trilha restore detach` deletes them",                                               \
-      "COPY_HELD: este banco é uma cópia, e as mensagens herdadas esperam. `trilha restore acknowledge --reason "   \
-      "TEXT` as envia; em homologação, `trilha restore detach` as exclui"
+#define SAY_HELD_COPY                                                                                       \
+  "COPY_HELD: this database looks like a copy, so the work that it inherited waits. " TRILHA_COPY_QUESTION, \
+      "COPY_HELD: este banco parece uma cópia, e o trabalho herdado espera. " TRILHA_COPY_QUESTION_PT
 #define SAY_HELD_LEDGER                                                                                            \
   "ERASURE_NOT_APPLIED: the database may have lost an erasure, so nothing is sent until `trilha subject reapply`", \
       "ERASURE_NOT_APPLIED: o banco pode ter perdido um apagamento, e nada é enviado até `trilha subject reapply`"

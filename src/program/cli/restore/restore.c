@@ -1,6 +1,7 @@
 /* cli/restore/restore: `trilha restore status`, `begin`, `finish` and `acknowledge`. */
 #include "view/restore.h"
 
+#include "base/copy_question.h"
 #include "base/error.h"
 #include "cli/archive/newer.h"
 #include "cli/core/messages.h"
@@ -25,6 +26,7 @@
 #define SAY_BEHIND      "  sequences behind their tables: %lld\n", "  sequências atrás de suas tabelas: %lld\n"
 #define SAY_ANSWER      "  if data was lost, run `trilha restore begin --reason TEXT`; otherwise `trilha restore acknowledge --reason TEXT`\n", \
                         "  se dados foram perdidos, execute `trilha restore begin --reason TEXT`; senão, `trilha restore acknowledge --reason TEXT`\n"
+#define SAY_COPY        "  this database looks like a copy. " TRILHA_COPY_QUESTION "\n", "  este banco parece uma cópia. " TRILHA_COPY_QUESTION_PT "\n"
 #define SAY_UNSETTLED   "  destination %.*s: %lld unsettled, ", "  destino %.*s: %lld pendentes, "
 #define SAY_UNASKED     "not reconciled\n", "não conciliado\n"
 #define SAY_RECONCILED  "reconciled\n", "conciliado\n"
@@ -119,9 +121,11 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
   if (s.newest_at[0] != '\0') trilha_cli_tell(cli, SAY_NEWEST, s.newest_at);
   if (s.next_sequence > 0) trilha_cli_tell(cli, SAY_NEXT, (long long)s.next_sequence);
   if (s.restored_grants > 0) trilha_cli_tell(cli, SAY_GRANTS, (long long)s.restored_grants);
-  if (s.identity_changed) trilha_cli_tell(cli, SAY_IDENTITY, s.recorded_identity, s.current_identity);
+  if (strcmp(s.recorded_identity, s.current_identity) != 0)
+    trilha_cli_tell(cli, SAY_IDENTITY, s.recorded_identity, s.current_identity);
   if (s.sequences_behind > 0) trilha_cli_tell(cli, SAY_BEHIND, (long long)s.sequences_behind);
-  if (!s.in_progress && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
+  if (s.is_copy) trilha_cli_tell(cli, SAY_COPY);
+  if (!s.in_progress && !s.is_copy && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, s.in_progress, NULL);
   if (s.in_progress || s.identity_changed) trilha_cli_hint_receiver(cli, part->log, part->outbox);
   if (part->outbox == NULL) return list_cursors(cli, part->log, NULL, error);
@@ -335,10 +339,10 @@ const trilha_cli_verb trilha_cli_verb_restore_status =
    .name = "status",
    .summary = {"show whether the database was restored or moved", "mostrar se o banco foi restaurado ou movido"},
    .explains = {"Shows, for the log and each outbox, the restore in progress and what remains to be done. On PostgreSQL it also reports another server, "
-                "timeline or database than the recorded one, and sequences that are behind their tables. On SQLite it reports a file that "
+                "timeline, database or address than the recorded one, and sequences that are behind their tables. On SQLite it reports a file that "
                 "'trilha backup' made; no other copy can be recognised.",
                 "Mostra, para o log e cada outbox, a restauração em andamento e o que falta fazer. No "
-                "PostgreSQL também informa um servidor, timeline ou banco diferente do anotado, e sequências "
+                "PostgreSQL também informa um servidor, timeline, banco ou endereço diferente do anotado, e sequências "
                 "atrás de suas tabelas. No SQLite informa um arquivo feito por 'trilha backup'; nenhuma outra cópia pode ser reconhecida."},
    .manual = "With --json it prints one object for the log and one for each outbox, as do begin, finish and "
              "acknowledge.",
@@ -407,11 +411,11 @@ const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
   {.noun = "restore",
    .name = "acknowledge",
    .summary = {"confirm that a move of the database lost nothing", "confirmar que uma mudança do banco nada perdeu"},
-   .explains = {"For a clean failover, pg_upgrade, a dump and reload, or logical replication. Records the new identity, which ends the alert, and moves "
+   .explains = {"For a clean failover, a new address, pg_upgrade, a dump and reload, or logical replication. Records the new identity and address, which ends the alert, and moves "
                 "sequences that are behind their tables. Before the first write, it also keeps sequence numbers from jumping. "
                 "The messages that a copy inherited are then sent. If people are erased, it needs the keyring and the erasure ledger. "
                 "If committed data may have been lost, run 'trilha restore begin' instead.",
-                "Para failover limpo, pg_upgrade, dump e recarga, ou replicação lógica. Anota a nova identidade, o que encerra o alerta, e avança "
+                "Para failover limpo, novo endereço, pg_upgrade, dump e recarga, ou replicação lógica. Anota a nova identidade e o endereço, o que encerra o alerta, e avança "
                 "sequências atrás de suas tabelas. Antes da primeira escrita, também evita o salto dos números de sequência. "
                 "As mensagens que uma cópia herdou são então enviadas. Se há apagamento de pessoas, exige o arquivo de chaves e o livro de apagamentos. "
                 "Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},

@@ -201,10 +201,11 @@ static trilha_status find_ledger(trilha_part *part, trilha_relay_ledger *ret_led
   trilha_cli_find_ledger(part->cli, service, keyring, &w->ledger);
   const trilha_status status = trilha_buffer_check(&w->ledger, error);
   if (status != TRILHA_OK) return status;
-  *ret_ledger = (trilha_relay_ledger){.log = w->ledger.size == 0 ? NULL : part->log,
+  const bool has_neither = w->ledger.size == 0 && keyring == NULL;
+  *ret_ledger = (trilha_relay_ledger){.log = has_neither ? NULL : part->log,
                                       .open = open_for_ledger,
                                       .user = part,
-                                      .erasure_ledger = w->ledger.size == 0 ? NULL : w->ledger.data};
+                                      .erasure_ledger = has_neither ? NULL : trilha_buffer_text(&w->ledger).data};
   return TRILHA_OK;
 }
 

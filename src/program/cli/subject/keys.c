@@ -1,7 +1,9 @@
 /* cli/subject/keys: `trilha subject keys`, `rotate`, `reapply` and `ledger`, and their part in `trilha restore`. */
 #include <stdlib.h>
 
+#include "base/copy_question.h"
 #include "base/error.h"
+#include "cli/core/messages.h"
 #include "cli/core/sealing.h"
 #include "cli/subject/records.h"
 #include "cli/subject/subject.h"
@@ -14,6 +16,8 @@
 #define SAY_LEDGER_STATE   "erasure ledger %s: %s\n", "livro de apagamentos %s: %s\n"
 #define SAY_LEDGER_UNUSED  "nothing was sealed yet, so there is no erasure ledger\n", "nada foi selado ainda, então não há livro de apagamentos\n"
 #define SAY_LEDGER_REBUILT "erasures copied from the database to the ledger: %lld\n", "apagamentos copiados do banco para o livro: %lld\n"
+#define SAY_REJECTED       "erasures rejected: %lld\n", "apagamentos rejeitados: %lld\n"
+#define SAY_UNAPPLIED      "the database lacks erasures of the ledger. " TRILHA_LEDGER_QUESTION, "faltam no banco apagamentos do livro. " TRILHA_LEDGER_QUESTION_PT
 #define SAY_KEYS_LOST      "events whose subject key is lost: at least %lld\n", "eventos cuja chave de titular se perdeu: ao menos %lld\n"
 #define SAY_REWRAPPED      "keys wrapped with the newest root key: %lld; none is left under an older one\n", \
                            "chaves protegidas com a chave raiz mais nova: %lld; nenhuma resta sob uma antiga\n"
@@ -98,7 +102,7 @@ static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilh
   trilha_status status = trilha_erasures_reapply(handle, (trilha_text){0}, &count, error);
   if (status != TRILHA_OK) return status;
   trilha_cli_find_ledger(cli, NULL, cli->keyring, &ledger);
-  if (ledger.size == 0 && cli->keyring == NULL) trilha_cli_say(cli, SAY_NOT_CHECKED); /* else the library warns */
+  if (ledger.size == 0) trilha_cli_say(cli, SAY_NOT_CHECKED);
   trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
   trilha_cli_puts(&cli->out, "\n");
   return trilha_cli_subject_sweep(cli, handle, false, error);
@@ -110,13 +114,16 @@ static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {
 
 static trilha_status ledger(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   trilha_subject_keys_state s = {0};
-  const bool rebuilds = trilha_cli_has(args, "rebuild");
+  const bool rebuilds = trilha_cli_has(args, "rebuild"), rejects = trilha_cli_has(args, "reject");
   int64_t count = 0;
   trilha_status status = TRILHA_OK;
   if (rebuilds)
     status = trilha_erasure_ledger_rebuild(handle, (trilha_text){0}, trilha_cli_text(args, "reason"), &count, error);
+  if (rejects)
+    status = trilha_erasures_reject(handle, (trilha_text){0}, trilha_cli_text(args, "reason"), &count, error);
   if (status == TRILHA_OK) status = trilha_subject_keys_check(handle, &s, error);
   if (status != TRILHA_OK) return status;
+  if (rejects) trilha_cli_tell(cli, SAY_REJECTED, (long long)count);
   if (rebuilds) trilha_cli_tell(cli, SAY_LEDGER_REBUILT, (long long)count);
   if (s.ledger == NULL) {
     trilha_cli_tell(cli, SAY_NO_LEDGER);
@@ -126,12 +133,15 @@ static trilha_status ledger(trilha_cli *cli, const trilha_cli_args *args, trilha
     trilha_cli_tell(cli, SAY_LEDGER_STATE, s.ledger, s.ledger_state);
     trilha_cli_tell(cli, SAY_LEDGER, (long long)s.ledger_entries, (long long)s.ledger_pending);
   }
+  if (s.ledger_pending != 0) trilha_cli_hint(cli, SAY_UNAPPLIED);
   return TRILHA_OK;
 }
 
 static int run_ledger(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const reason[] = {"reason", NULL};
-  return trilha_cli_subject_run(cli, args, trilha_cli_has(args, "rebuild") ? reason : NULL, ledger);
+  const bool rebuilds = trilha_cli_has(args, "rebuild"), rejects = trilha_cli_has(args, "reject");
+  if (rebuilds && rejects) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "rebuild", "reject");
+  return trilha_cli_subject_run(cli, args, rebuilds || rejects ? reason : NULL, ledger);
 }
 
 /* --- after a restore --------------------------------------------------------------------------------------- */
@@ -156,10 +166,7 @@ static trilha_status review_grant(void *user, const trilha_sealed_grant *restore
 /* The handle was opened without the keyring, so it does not know the ledger beside the keyring's file. */
 static trilha_status name_ledger(const trilha_cli *cli, trilha *log, trilha_error *error) {
   TRILHA_BUFFER_SCOPED path = {0};
-  const char *given = getenv("TRILHA_ERASURE_LEDGER");
-  if ((given != NULL && given[0] != '\0') || cli->keyring == NULL || strncmp(cli->keyring, "file:", 5) != 0)
-    return TRILHA_OK;
-  trilha_buffer_add_format(&path, "%s" TRILHA_LEDGER_SUFFIX, cli->keyring + 5);
+  trilha_cli_find_ledger(cli, NULL, cli->keyring, &path);
   const trilha_sealing_options options = {.erasure_ledger = path.data};
   trilha_status status = trilha_buffer_check(&path, error);
   return status == TRILHA_OK ? trilha_sealing_configure(log, &options, error) : status;
@@ -239,7 +246,9 @@ const trilha_cli_verb trilha_cli_verb_subject_reapply =
 static const trilha_cli_option ledger_options[] = {
     {"rebuild", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"create the ledger if it is missing, and add the erasures that only the database has", "criar o livro se faltar, e acrescentar os apagamentos que só o banco tem"}},
-    SUBJECT_REASON(" (required with --rebuild)", " (obrigatório com --rebuild)"),
+    {"reject", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"reject all erasures that the database lacks, because a copy of it made them", "rejeitar todos os apagamentos que faltam no banco, porque uma cópia dele os fez"}},
+    SUBJECT_REASON(" (required with --rebuild and --reject)", " (obrigatório com --rebuild e --reject)"),
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_ledger =
@@ -253,6 +262,7 @@ const trilha_cli_verb trilha_cli_verb_subject_ledger =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = ledger_options,
-   .examples = {{"trilha subject ledger --rebuild --reason 'disk replaced'", {"from the live database", "a partir do banco em uso"}}},
+   .examples = {{"trilha subject ledger --rebuild --reason 'disk replaced'", {"from the live database", "a partir do banco em uso"}},
+                {"trilha subject ledger --reject --reason 'rehearsed in staging'", {"in production", "na produção"}}},
    .run = run_ledger};
 /* clang-format on */

@@ -148,7 +148,7 @@ trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const tri
   trilha_status status = call(store, trilha_sql_postgres_outbox_worker_beat, &p, &r, err);
   if (status == TRILHA_OK)
     *ret_answer = (trilha_beat_answer){trilha_pg_get_bool(r, 0, 0), (trilha_builds_work)trilha_pg_get_i64(r, 0, 1),
-                                       trilha_pg_get_bool(r, 0, 2)};
+                                       trilha_pg_get_bool(r, 0, 2), trilha_pg_get_time(r, 0, 3)};
   return status;
 }
 

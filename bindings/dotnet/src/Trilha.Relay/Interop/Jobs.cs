@@ -26,6 +26,8 @@ internal sealed record WebhookArguments(
 
 internal sealed record ErasureArguments(string? Keyring, string? Ledger, string? LogUrl);
 
+internal sealed record LedgerArguments(string Url, ErasureArguments Erasures);
+
 internal sealed record RelayArguments(
     string Url,
     string Schema,

@@ -43,7 +43,7 @@ public sealed class RelayOptions : DeliveryOptions
     /// <remarks>The relay reads the erasures in the database of the outbox, or else in that of the only module with <c>WithAudit()</c>.</remarks>
     public string? Keyring { get; set; } = Environment.GetEnvironmentVariable("TRILHA_KEYRING");
 
-    /// <summary>The path or database URL of the erasure ledger. The default is the variable <c>TRILHA_ERASURE_LEDGER</c>, or else the file beside the keyring's.</summary>
+    /// <summary>The path or database URL of the erasure ledger. The default is the variable <c>TRILHA_ERASURE_LEDGER</c>, or else on SQLite the file beside the keyring's.</summary>
     public string? ErasureLedger { get; set; } = Environment.GetEnvironmentVariable("TRILHA_ERASURE_LEDGER");
 
     /// <summary>Settings for single outboxes, by the name of the producing module or the schema of a source.</summary>

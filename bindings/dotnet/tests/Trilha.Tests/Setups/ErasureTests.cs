@@ -34,15 +34,13 @@ public class ErasureTests
         await using App original = new(store, audited: true) { Purchasing = Declare, Settings = ";Pooling=False" };
         await SendComplaintsAsync(original, folder);
         using var copy = Copy(original.Database);
-        EraseAna(original.Database, keyring);
-        if (ledger != Ledger.BesideTheKeyring)
-            File.Move($"{folder}/keys.erasures", $"{folder}/ledger");
+        EraseAna(original.Database, folder);
 
         await using App app = new(copy) { Purchasing = Declare };
         await app.StartRelayAsync(options =>
         {
             options.Keyring = ledger == Ledger.WithoutKeyring ? null : keyring;
-            options.ErasureLedger = ledger == Ledger.BesideTheKeyring ? null : $"{folder}/ledger";
+            options.ErasureLedger = ledger == Ledger.BesideTheKeyring && store == Store.Sqlite ? null : LedgerIn(folder);
         });
         var applies = ledger != Ledger.WithoutKeyring;
         await app.UntilAsync(() => app.Logged(applies ? "relay.copy_held" : "relay.store_away"));
@@ -50,9 +48,7 @@ public class ErasureTests
         Assert.Equal(applies, app.Logged("seal.ledger_applied"));
         Assert.Equal(!applies, app.Logged("relay.keyring_unusable"));
 
-        if (ledger != Ledger.BesideTheKeyring)
-            File.Copy($"{folder}/ledger", $"{folder}/keys.erasures");
-        Run("restore", "acknowledge", "--reason", "test", "--keyring", keyring, "--store", copy.ConnectionString);
+        RunWithKeys(copy, folder, "restore", "acknowledge", "--reason", "test");
         await app.DeliveredAsync();
         Assert.Equal(
             [new(null, "first"), new("bia", "second")],
@@ -71,7 +67,7 @@ public class ErasureTests
         };
         await SendComplaintsAsync(original, folder);
         using var copy = Copy(original.Database);
-        EraseAna(original.Database, $"file:{folder}/keys");
+        EraseAna(original.Database, folder);
 
         await using App app = new(copy) { Purchasing = t => t.Message<Complained>("complained", to: "erp") };
         if (obstacle == Obstacle.NoDuties)
@@ -80,7 +76,7 @@ public class ErasureTests
             copy.Query("DROP SCHEMA core CASCADE");
         if (obstacle == Obstacle.NoKeyringFile)
             File.Delete($"{folder}/keys");
-        await app.StartRelayAsync(options => options.Keyring = $"file:{folder}/keys");
+        await app.StartRelayAsync(options => UseKeys(options, folder));
         await app.UntilAsync(() => app.Logged("relay.store_away"));
         Assert.Empty(app.Calls);
         Assert.False(app.Logged("relay.copy_held"));
@@ -100,7 +96,7 @@ public class ErasureTests
             original.Database.Query("ALTER SYSTEM SET synchronous_standby_names = ''");
             original.Database.Query("SELECT pg_reload_conf()");
             Replica("promote", servers, "b");
-            EraseAna(original.Database, $"file:{folder}/keys");
+            EraseAna(original.Database, folder);
             Replica("kill", servers, "a");
 
             await using var source = NpgsqlDataSource.Create(Node("b").ConnectionString);
@@ -110,7 +106,7 @@ public class ErasureTests
                 Provider = options => options.UseNpgsql(source),
             };
             Assert.Contains("ana", app.Stored("payload")[0]);
-            await app.StartRelayAsync(options => options.Keyring = $"file:{folder}/keys");
+            await app.StartRelayAsync(options => UseKeys(options, folder));
             await app.DeliveredAsync();
             Assert.Equal([null, "bia"], app.Calls.Select(call => call.Context.Read<Complained>().Who));
         }
@@ -124,6 +120,29 @@ public class ErasureTests
 
         static void Replica(params string[] arguments) =>
             TestDatabase.Run(TestDatabase.Folder("Root") + "/tools/private-replica", arguments);
+    }
+
+    [Theory]
+    [InlineData(false, "ERASURE_LEDGER_MISSING")]
+    [InlineData(true, "ERASURE_LEDGER_FOREIGN")]
+    public async Task A_relay_does_not_start_without_the_ledger_of_its_database(bool named, string code)
+    {
+        var (folder, elsewhere) = (Directory.CreateTempSubdirectory().FullName, Directory.CreateTempSubdirectory().FullName);
+        await using App other = new(Store.Sqlite, audited: true) { Purchasing = Declare };
+        await SendComplaintsAsync(other, elsewhere);
+        await using App original = new(Store.Postgres, audited: true) { Purchasing = Declare };
+        await SendComplaintsAsync(original, folder);
+
+        await using App app = new(original.Database) { Purchasing = Declare };
+        var error = await Assert.ThrowsAsync<TrilhaException>(() =>
+            app.StartRelayAsync(options =>
+            {
+                options.Keyring = $"file:{folder}/keys";
+                options.ErasureLedger = named ? LedgerIn(elsewhere) : null;
+            })
+        );
+        Assert.Equal(code, error.Code);
+        Assert.Empty(app.Calls);
     }
 
     [Fact]
@@ -147,26 +166,27 @@ public class ErasureTests
         await app.Get<TrilhaOutbox>().InstallAsync();
         File.WriteAllText($"{folder}/type.json", Type);
         Run("keyring", "add", $"{folder}/keys");
-        Run("registry", "apply", $"{folder}/type.json", "--store", app.Database.ConnectionString);
+        RunWithKeys(app.Database, folder, "registry", "apply", $"{folder}/type.json");
         await app.SendAsync(new Complained("ana", "first"));
         await app.SendAsync(new Complained("bia", "second"));
     }
 
-    private static void EraseAna(TestDatabase database, string keyring) =>
-        Run(
-            "subject",
-            "erase",
-            "ana",
-            "--tenant",
-            "default",
-            "--reason",
-            "request",
-            "--yes",
-            "--keyring",
-            keyring,
-            "--store",
-            database.ConnectionString
-        );
+    private static string LedgerIn(string folder) => $"{folder}/keys.erasures";
+
+    private static void UseKeys(RelayOptions options, string folder)
+    {
+        options.Keyring = $"file:{folder}/keys";
+        options.ErasureLedger = LedgerIn(folder);
+    }
+
+    private static void RunWithKeys(TestDatabase database, string folder, params string[] arguments)
+    {
+        File.WriteAllText($"{folder}/trilha.yaml", "keyring: file:keys\nerasure_ledger: keys.erasures\n");
+        Run([.. arguments, "--config", $"{folder}/trilha.yaml", "--store", database.ConnectionString]);
+    }
+
+    private static void EraseAna(TestDatabase database, string folder) =>
+        RunWithKeys(database, folder, "subject", "erase", "ana", "--tenant", "default", "--reason", "request", "--yes");
 
     private static string CreateRelayLogin(TestDatabase database)
     {
