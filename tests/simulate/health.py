@@ -65,7 +65,7 @@ def check_honest(world):
     unexplained = [row for row in problems if row["check"] not in explained and not (row["check"] == "cursors" and row.get("colonia") in behind)]
     for what, about, checks, levels in expectations(world):
         matching = [row for row in found if row["check"] in checks and all(row.get(name) in (None, value) for name, value in about.items())]
-        halted = about and world.is_halted()
+        halted = about and (world.is_halted() or (world.model.inherited and any(row.get("kind") == "copy_held" for row in found)))
         require(halted or any(row["level"] in levels or is_unused_backup(row) for row in matching), 6,
                 f"`trilha doctor` does not report this: {what}", describe(found))
         unexplained = [row for row in unexplained if row not in matching]

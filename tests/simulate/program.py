@@ -35,7 +35,7 @@ def subcommand(words):
 def environment(**more):
     """Without the caller's settings, which could name other databases or a proxy."""
     kept = {name: value for name, value in os.environ.items() if name in INHERITED or name.endswith("SAN_OPTIONS")}
-    return {**kept, "LC_ALL": "C.UTF-8", **more}
+    return {**kept, "LC_ALL": "C.UTF-8", "TRILHA_ERASURE_LEDGER": "keys.erasures", **more}
 
 
 class Program:

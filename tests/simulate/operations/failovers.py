@@ -6,9 +6,10 @@ import subprocess
 
 import clock
 import stores
+from model import COLONIES, LOG, OUTBOXES
 from operations import owner
 from operations.deploys import migrate
-from operations.restores import Moment, go_on_unattended, stop_everything, works
+from operations.restores import Moment, go_on_unattended, require_held, services_stopped, stop_everything, works
 from program import TIMEOUT_S
 from registry import hook, operation
 from support import wait_until
@@ -100,3 +101,26 @@ def fail_over(world):
         clock.end_leases(world)
     owner.note_obstacles(world)
     go_on_unattended(world, moment, noticed=True)
+
+
+@operation(when=lambda world: works(world) and not world.is_earlier and not world.causes and "standby" not in world.state, weight=0.4, **STANDBY)
+def promote_for_staging(world):
+    """The standby is promoted beside the primary, and staging reaches it at an address of its own, with production's settings."""
+    with services_stopped(world):
+        for outbox in OUTBOXES:
+            world.deliver(outbox, LOG)
+        for colony in COLONIES:
+            world.consume(colony)
+        servers, url = pair(world), world.store.url
+        servers.cut()
+        servers.tool("promote", servers.standby)
+        port = (servers.folder / servers.standby / "port").read_text().strip()
+        world.store.url = re.sub("@.*/", f"@staging.example:{port}/", url) + "&hostaddr=127.0.0.1"
+        try:
+            world.write_configuration()
+            require_held(world)
+        finally:
+            world.store.disconnect()
+            world.store.url = url
+            world.write_configuration()
+            servers.rejoin()

@@ -1,4 +1,4 @@
-"""The erasure ledger and the keyring are lost."""
+"""The erasure ledger and the keyring are lost, or a machine has a second ledger."""
 import health
 import properties
 from model import OUTBOXES, SEALED, WEBHOOK, Violation, require
@@ -8,11 +8,15 @@ from registry import operation
 from world import Cause
 
 LOST_LEDGER, LOST_KEYRING = "the erasure ledger is missing", "the keyring is lost"
+WENT_BACK = "the database went back in time"
+ERASE_ANA = ("subject", "erase", "ana", "--tenant", "acme", "--force", "--yes", "--reason", "a rehearsal")
 
 
-@operation(when=lambda world: LOST_LEDGER not in world.causes and not world.commands_may_fail(), needs=("erase",))
+@operation(when=lambda world: LOST_LEDGER not in world.causes and not world.commands_may_fail(), stores=("sqlite",), needs=("erase",))
 def lose_ledger(world):
-    """Everything moves to a machine that has only the keyring. The ledger turns up later, and is joined with a new one."""
+    """Everything moves to a machine that has only the keyring. The ledger turns up later, and is joined with a new one.
+
+    On PostgreSQL no process would start."""
     ledger = world.folder / "keys.erasures"
     content = ledger.read_bytes() if ledger.exists() else b""
     ledger.unlink(missing_ok=True)
@@ -27,6 +31,17 @@ def lose_ledger(world):
         found = health.findings(world)
         require(any((row["check"], row["level"]) == ("subject keys", "problem") for row in found), 6, f"`trilha doctor` does not report this: {LOST_LEDGER}",
                 health.describe(found))
+
+
+@operation(when=lambda world: not world.setup.upgrades and not world.causes, weight=0.4, maintenance=True, exists=(True, False))
+def use_second_ledger(world, exists):
+    """An operator's computer has the keyring, and a ledger of its own."""
+    variables = {"TRILHA_ERASURE_LEDGER": f"second-{len(world.performed)}.erasures"}
+    if exists:
+        for words in (("init",), ("subject", "ledger", "--rebuild", "--reason", "another installation")):
+            world.run(*words, variables=variables | {"TRILHA_STORE": f"sqlite:second-{len(world.performed)}.db"})
+    result = world.run(*ERASE_ANA, may_fail=True, variables=variables)
+    require(result.code == ("ERASURE_LEDGER_FOREIGN" if exists else "ERASURE_LEDGER_MISSING"), 4, "an erasure with a second ledger is not refused", result.text)
 
 
 def run_with_ledger(world, *words):
@@ -58,14 +73,17 @@ def await_ledger(world):
 
 
 def erase_as_advised(world, erase):
-    """After a restore or a failover, `erase()` may ask for a missing ledger. The operator then finds it.
+    """`erase()` may ask for a missing ledger, or whether a restored database is production. The operator finds it, or ends the restore.
 
     On SQLite, an open snapshot keeps the erased text in the files. The operator then ends it, and completes the erasure."""
     try:
         erase()
     except Violation as refusal:
-        if "ERASURE_LEDGER_MISSING" in str(refusal) and LOST_LEDGER in world.causes and any(each.shows == "restore" for each in world.causes.values()):
+        if "ERASURE_LEDGER_MISSING" in str(refusal) and LOST_LEDGER in world.causes:
             world.causes.pop(LOST_LEDGER).remove()
+            erase_as_advised(world, erase)
+        elif "COPY_HELD" in f"{refusal} {refusal.detail}" and WENT_BACK in world.causes:
+            world.causes.pop(WENT_BACK).remove()
             erase_as_advised(world, erase)
         elif "another connection keeps a transaction open" in str(refusal.detail) and world.store.kind == "sqlite" and SNAPSHOT in world.causes:
             end_snapshot(world)

@@ -15,10 +15,10 @@ import stores
 from model import ABSENT, COLONIES, DESTINATIONS, LOG, LOST, OUTBOXES, PLACED, SEALED, WEBHOOK, Item, Violation, require
 from operations import archive, keys, operators, owner
 from operations.deploys import KILLED, REFUSED_RELOAD, migrate
+from operations.keys import WENT_BACK
 from registry import hook, operation
 from world import Cause
 
-WENT_BACK = "the database went back in time"
 REASON = ("--reason", "disk failure")
 ITEM_FIELDS = ("state", "position", "sequence", "excused", "due_days", "destinations", "note")
 MODEL_FIELDS = ("routes", "versions", "paused", "stored")
@@ -135,13 +135,18 @@ def restore(world, procedure):
             world.model.inherited = set(moment.items)
         go_on_unattended(world, moment, noticed)
         return
-    keys.run_with_ledger(world, "restore", "begin", *REASON)
-    world.model.held = True
-    world.model.inherited.clear()
+    begin(world)
     world.causes[WENT_BACK] = Cause(lambda: follow_advice(world), shows="restore", may_show=AFTERMATH, obstacles=obstacles(world))
     if procedure == "complete":
         del world.causes[WENT_BACK]
         complete(world)
+
+
+def begin(world):
+    """Also the answer to the question whether this is production or a copy."""
+    keys.run_with_ledger(world, "restore", "begin", *REASON)
+    world.model.held = True
+    world.model.inherited.clear()
 
 
 AFTERMATH = ("restore", "archive", "service", "lanes", "workers")
@@ -153,7 +158,7 @@ def obstacles(world):
 
 
 def go_on_unattended(world, moment, noticed):
-    """A worker applies the ledger by itself, or waits without it. The operator applies it too, for the commands that read sealed fields."""
+    """A worker applies the ledger after a change that it has noticed, and otherwise waits. The operator applies it too, for the commands that read sealed fields."""
     def repair_late():
         keys.run_with_ledger(world, "restore", "begin", *REASON)
         world.model.inherited.clear()
@@ -162,7 +167,8 @@ def go_on_unattended(world, moment, noticed):
         keys.await_ledger(world)
     elif world.model.erasures != moment.erasures and keys.LOST_LEDGER not in world.causes:
         for outbox in OUTBOXES:
-            world.deliver(outbox, WEBHOOK)
+            result = world.deliver(outbox, WEBHOOK, may_fail=not noticed or world.commands_may_fail())
+            require(noticed or result.code == "ERASURE_NOT_APPLIED", 4, "a worker does not wait for an erasure that the database lacks", result.text)
     if noticed or world.model.erasures != moment.erasures:
         keys.run_with_ledger(world, "subject", "reapply")
     if not any(item.type == SEALED for item in moment.done.get(LOG, ())):
@@ -192,6 +198,9 @@ def follow_advice(world):
             world.model.held = False
             take_the_archive_back(world)
             return
+        if any(row.get("kind") == "copy_held" for row in todo):
+            begin(world)
+            continue
         if all(row["fix"] in followed for row in todo):  # a destination cannot be reconciled, and its error says to skip it
             keys.run_with_ledger(world, "restore", "finish", *REASON)
         for row in todo:
@@ -222,8 +231,10 @@ def fill_in_a_step(world, finding):
         keys.run_with_ledger(world, *words[1:])
         world.model.held = words[2] == "begin"
         world.model.inherited.clear()
-    elif words[1:3] == ["restore", "acknowledge"] and world.model.inherited:
-        pass  # data was lost, so the operator follows the check `restore`
+    elif finding.get("kind") == "copy_held":
+        begin(world)
+    elif words[1:3] == ["subject", "ledger"] and "--rebuild" not in words:  # the erasures were made here
+        keys.run_with_ledger(world, "subject", "reapply")
     else:
         return False
     return True
@@ -322,6 +333,33 @@ def on_a_copy(world):
         world.write_configuration()
 
 
+def require_held(world):
+    calls = len(world.model.calls)
+    for outbox in OUTBOXES:
+        world.deliver(outbox, WEBHOOK, may_fail=True)
+    for colony in COLONIES:
+        world.consume(colony, may_fail=True)
+    require(len(world.model.calls) == calls, 2, "a copy delivers a message or an event that it inherited", world.model.calls[calls:])
+    if not world.is_earlier and not world.model.held and any(item.state not in (ABSENT, LOST) for item in world.model.items):
+        result = world.run(*keys.ERASE_ANA, may_fail=True)
+        require(result.code == "COPY_HELD", 4, "an erasure is not refused in a copy", result.text)
+
+
+@operation(when=lambda world: works(world) and not world.is_earlier and not world.causes, stores=("sqlite",), weight=0.4, maintenance=True)
+def rehearse_erasure(world):
+    """Somebody erases in a copied file, with production's settings. Production waits, and the operator rejects the erasure."""
+    with services_stopped(world):
+        production = world.store
+        world.store = stores.Sqlite(save(world, production, "snapshot", world.folder / f"rehearsal-{len(world.performed)}.db"))
+        world.write_configuration()
+        world.run(*keys.ERASE_ANA)
+        world.store = production
+        world.write_configuration()
+        result = world.deliver(OUTBOXES[0], WEBHOOK, may_fail=True)
+        require(result.code == "ERASURE_NOT_APPLIED", 4, "production does not wait for a person after an erasure in its copy", result.text)
+        world.run("subject", "ledger", "--reject", "--reason", "a rehearsal")
+
+
 @operation(when=works, weight=0.5, maintenance=True, detach=(True, False))
 def clone(world, detach):
     """Staging gets a copy and production's configuration. It publishes and archives; if it is detached, it also consumes and erases."""
@@ -335,14 +373,9 @@ def clone(world, detach):
             for colony in COLONIES:
                 world.consume(colony)
             require(len(world.model.calls) == calls, 2, "a detached copy delivered what it inherited", world.model.calls[calls:])
-            world.run("subject", "erase", "ana", "--tenant", "acme", "--force", "--yes", *REASON, may_fail=True)
+            world.run(*keys.ERASE_ANA, may_fail=True)
         else:
-            calls = len(world.model.calls)
-            for outbox in OUTBOXES:
-                world.deliver(outbox, WEBHOOK, may_fail=True)
-            for colony in COLONIES:
-                world.consume(colony, may_fail=True)
-            require(len(world.model.calls) == calls, 2, "a copy delivers a message or an event that it inherited", world.model.calls[calls:])
+            require_held(world)
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):
