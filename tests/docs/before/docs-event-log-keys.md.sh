@@ -1,6 +1,6 @@
 # One sealed event about the subject c-17.
 trilha keyring add keys
-export TRILHA_KEYRING="file:$PWD/keys"
+export TRILHA_KEYRING="file:$PWD/keys" TRILHA_ERASURE_LEDGER="$PWD/erasures"
 trilha init
 cat > complaint.json <<'JSON'
 {"tipo": "complaint.received", "versao": "1.0.0", "descricao": "A citizen's complaint.",
