@@ -195,17 +195,12 @@ def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> 
         scene.app.install_log()
         scene.app.publish(2)
         scene.app.run(*failing)
-        scene.app.publish(1)
-        scene.app.run(*consume("mail", "--once"))
-        scene.folder.write("mail", "")
         copy = dumped(scene)
         copy.publish(1)
         copy.run(*failing)
         consumer = copy.start(*consume("mail"), stderr="consumer.log")
         try:
-            wait_until(lambda: any(row.get("holder") for row in parsed(copy.run("consumers", "list", "--json").out)), "the consumer runs")
-            copy.run(*retry)
-            assert handled(scene, "mail") == 1
+            wait_until(lambda: handled(scene, "mail") == 1, "its start retries the copy's own")
             assert "COPY_HELD" in copy.run(*retry, status=1).err and handled(scene, "mail") == 1
             copy.restore("acknowledge")
             copy.run(*retry)

@@ -41,7 +41,7 @@ def test_a_backup_in_use_jumps_by_itself_and_is_reported_until_somebody_answers(
         assert all(datetime.datetime.fromisoformat(at) <= copied for at in before.values()), before
         restored.enqueue("x1", "x2")
         restored.enqueue("z1", key="born-later")
-        assert "identity changed" in deliver(restored, *receiver.worker).err
+        assert "looks like a copy" in deliver(restored, *receiver.worker).err
         assert "z1" in receiver.names() and [lane["held"] for lane in lanes(restored)] == ["COPY_HELD"]
         numbers = restored.publish(2)
         assert numbers[0] > CLOCK and numbers[1] == numbers[0] + 1

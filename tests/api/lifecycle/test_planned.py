@@ -139,7 +139,7 @@ def test_doctor_accepts_a_backup_until_something_writes_to_it():
             copy = scene.backup(f"night{number}")
             assert "this file is a backup" in copy.run("doctor").out
             use(copy)
-            assert "restored, promoted or moved" in copy.run("doctor", status=1).out
+            assert "looks like a copy" in copy.run("doctor", status=1).out
 
 
 if __name__ == "__main__":

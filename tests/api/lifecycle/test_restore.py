@@ -31,7 +31,7 @@ def test_a_restored_producer_is_refused_loudly_and_the_procedure_delivers_everyt
         [conflict] = parsed(receiver.database.run("inbox", "conflicts", *BILLING, "--json").out)
         assert conflict["message_id"] == lane["message_id"] and receiver.booked() == before
         assert "trilha restore begin" in receiver.database.run("inbox", "conflicts", *BILLING).err
-        assert "identity changed" in careful.run("outbox", "status", *BILLING).err
+        assert "looks like a copy" in careful.run("outbox", "status", *BILLING).err
         for err in (app.run("outbox", "status", *BILLING).err, deliver(app, *receiver.worker).err):
             assert "restore" not in err, err
 
