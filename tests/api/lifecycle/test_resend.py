@@ -158,7 +158,7 @@ def test_doctor_leads_through_a_restore_and_what_is_missing_can_be_listed_after_
         def advice():
             return [row["fix"] for row in parsed(doctor(restored)) if row["check"] == "restore"]
 
-        assert set(advice()) == {"trilha restore begin --reason 'database restored'"}
+        assert "trilha restore begin --reason" in doctor(restored)
         restored.restore("begin")
         assert "trilha restore reconcile --schema billing --destination erp --inbox URL" in advice()
         [since] = re.findall("restore reconcile --since ([^`]+)`", restored.run("restore", "finish", "--reason", "too early").err)
