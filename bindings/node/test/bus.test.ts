@@ -427,6 +427,7 @@ if (onPostgres) {
   test("a handler's error on an event with sealed fields is neither stored in clear nor logged", async (t) => {
     const cpf = { 'x-redacao': { selar: { titular: '/cpf' } } };
     const types = [{ tipo: 'holder', versao: '1.0.0', schema: { type: 'object', properties: { cpf } } }];
+    nameLedger(t);
     const { bus, store, logged } = await freshBus(t, { types });
     const handler = () => {
       throw new Error('holder 5-2-9-9-8 is unknown');

@@ -47,7 +47,7 @@ def test_a_backup_in_use_jumps_by_itself_and_is_reported_until_somebody_answers(
         assert numbers[0] > CLOCK and numbers[1] == numbers[0] + 1
         assert [int(event["sequence_number"]) for event in parsed(restored.run("events", "replay", "--after", str(seen)).out)] == numbers
 
-        assert before["outbox"] in restored.run("doctor", status=1).out
+        assert "trilha restore status" in restored.run("doctor", status=1).out
         for step in ("status", "begin"):
             assert {name: part["newest_at"] for name, part in restored.restore(step).items() if part["identity_changed"]} == before
         assert not any(part["identity_changed"] or part["newest_at"] for part in restored.restore("finish").values())
