@@ -111,6 +111,6 @@ def enqueued(database, key, *before):
 def under_name(url, *hosts):
     """The same server on loopback, under other host names. A name may have a port, which must be closed."""
     parts = urllib.parse.urlsplit(url)
-    names, ports = zip(*((name, port or str(parts.port)) for name, _, port in (host.partition(":") for host in hosts)))
+    names, ports = zip(*((name, port or str(parts.port)) for name, _, port in (host.partition(":") for host in hosts)), strict=True)
     query = {"host": ",".join(names), "port": ",".join(ports), "hostaddr": ",".join(["127.0.0.1"] * len(hosts))}
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[0]}@{parts.path}?" + "&".join(filter(None, (parts.query, urllib.parse.urlencode(query))))

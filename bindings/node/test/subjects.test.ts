@@ -168,7 +168,12 @@ for (const eventLog of onPostgres ? [true, false] : []) {
     const { options, store } = await freshOptions({ types });
     const ledgers = mkdtempSync(join(scratch, 'ledgers-'));
     const start = async (bus: BusOptions) => {
-      const outbox = OutboxModule.register({ schema: 'shop', origin: 'shop', install: { routes: { a: 'mail' } }, relay: { handlers: { mail: () => undefined } } });
+      const outbox = OutboxModule.register({
+        schema: 'shop',
+        origin: 'shop',
+        install: { routes: { a: 'mail' } },
+        relay: { handlers: { mail: () => undefined } },
+      });
       @Module({ imports: [EventBusModule.forRoot(bus), outbox] })
       class AppModule {}
       await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();

@@ -189,7 +189,8 @@ def test_a_waiting_consumer_gets_the_inherited_events_after_an_acknowledgement_a
 
 
 def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> None:
-    failing = ("consume", "--colony", "mail", "--type", "pedido.criado", "--once", "--from", "start", "--each", "--shell", """grep -q '"sequence_number":"3"'""")
+    failing = ("consume", "--colony", "mail", "--type", "pedido.criado", "--once", "--from", "start", "--each", "--shell",
+               """grep -q '"sequence_number":"3"'""")
     retry = ("dlq", "reprocess", "--colony", "mail")
     with Scene() as scene:
         scene.app.install_log()

@@ -68,7 +68,8 @@ def await_erased_delivery(log: Log, *destinations: str) -> None:
 @contextlib.contextmanager
 def serving(log: Log, url: str) -> Iterator[None]:
     log.folder.write("serve.yaml", json.dumps({
-        "store": url, "keyring": "file:keys", "erasure_ledger": "keys.erasures", "serve": {"status": {"port": 0}}, "sources": [{"name": "billing", "store": url, "schema": "billing"}],
+        "store": url, "keyring": "file:keys", "erasure_ledger": "keys.erasures", "serve": {"status": {"port": 0}},
+        "sources": [{"name": "billing", "store": url, "schema": "billing"}],
         "destinations": [{"name": name, "exec": {"command": ["sh", "-c", f"cat >> {name}"]}} for name in ("erp", "crm")]}))
     process = log.folder.start("serve", "--config", "serve.yaml", stderr="serve.log")
     try:

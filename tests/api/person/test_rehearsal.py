@@ -203,7 +203,8 @@ def test_a_second_ledger_is_refused_until_it_is_rebuilt() -> None:
         for words in (("init",), ("registry", "apply", "demand.json")):
             other.run(*words, TRILHA_ERASURE_LEDGER="second")
         for words in (("subject", "erase", "ana", *ACME, "--reason", "test", "--yes"), (*WORKER, "erp", "--stdout"), ("registry", "apply", "demand.json"),
-                      ("consume", "--colony", "open", "--type", "demand", "--each", "--shell", "cat"), ("events", "replay", "--type", "demand", "--colony", "open")):
+                      ("consume", "--colony", "open", "--type", "demand", "--each", "--shell", "cat"),
+                      ("events", "replay", "--type", "demand", "--colony", "open")):
             refused = attempt(log, *words, TRILHA_ERASURE_LEDGER="second")
             assert refused.status != 0 and "ERASURE_LEDGER_FOREIGN" in refused.err and not refused.out, refused
         assert is_whole(log)

@@ -158,7 +158,7 @@ def obstacles(world):
 
 
 def go_on_unattended(world, moment, noticed):
-    """A worker applies the ledger after a change that it has noticed, and otherwise waits. The operator applies it too, for the commands that read sealed fields."""
+    """A worker applies the ledger after a noticed change, and otherwise waits. The operator applies it too, for the commands that read sealed fields."""
     def repair_late():
         keys.run_with_ledger(world, "restore", "begin", *REASON)
         world.model.inherited.clear()

@@ -40,7 +40,8 @@ public class ErasureTests
         await app.StartRelayAsync(options =>
         {
             options.Keyring = ledger == Ledger.WithoutKeyring ? null : keyring;
-            options.ErasureLedger = ledger == Ledger.BesideTheKeyring && store == Store.Sqlite ? null : LedgerIn(folder);
+            options.ErasureLedger =
+                ledger == Ledger.BesideTheKeyring && store == Store.Sqlite ? null : LedgerIn(folder);
         });
         var applies = ledger != Ledger.WithoutKeyring;
         await app.UntilAsync(() => app.Logged(applies ? "relay.copy_held" : "relay.store_away"));
@@ -127,7 +128,10 @@ public class ErasureTests
     [InlineData(true, "ERASURE_LEDGER_FOREIGN")]
     public async Task A_relay_does_not_start_without_the_ledger_of_its_database(bool named, string code)
     {
-        var (folder, elsewhere) = (Directory.CreateTempSubdirectory().FullName, Directory.CreateTempSubdirectory().FullName);
+        var (folder, elsewhere) = (
+            Directory.CreateTempSubdirectory().FullName,
+            Directory.CreateTempSubdirectory().FullName
+        );
         await using App other = new(Store.Sqlite, audited: true) { Purchasing = Declare };
         await SendComplaintsAsync(other, elsewhere);
         await using App original = new(Store.Postgres, audited: true) { Purchasing = Declare };
