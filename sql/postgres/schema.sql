@@ -466,7 +466,9 @@ CREATE TABLE core.kafka_position (
     server_started timestamp with time zone,
     moved_at timestamp with time zone,
     anchor_seen_us bigint,
-    last_seen_us bigint
+    last_seen_us bigint,
+    standby text,
+    standby_until timestamp with time zone
 );
 CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
     LANGUAGE plpgsql SECURITY DEFINER
@@ -514,6 +516,9 @@ CREATE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem 
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_note_sources(p_colonia text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.kafka_note_standby(p_colonia text, p_grupo text, p_code text, p_ms bigint) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_note_survey(p_survey jsonb) RETURNS void
@@ -1008,6 +1013,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_start(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint[], text, text, text[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_step(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, bigint[], uuid[], bigint[], boolean)', 'writer,colony', 'EXECUTE', ''),
     ('function', 'kafka_note_problem(text, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_note_standby(text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_purge_groups(text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'kafka_first_start', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_note_first_start(text, boolean, jsonb, bigint)', 'writer', 'EXECUTE', ''),
@@ -2147,6 +2153,7 @@ REVOKE ALL ON FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptio
 REVOKE ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_note_sources(p_colonia text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_note_standby(p_colonia text, p_grupo text, p_code text, p_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_note_topics(p_topics jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) FROM PUBLIC;

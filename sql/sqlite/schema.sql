@@ -649,7 +649,7 @@ CREATE TABLE core_kafka_position (
     member          TEXT,                        -- the grupo of its holder's lease; NULL: released
     attempt         INTEGER NOT NULL DEFAULT 0,  -- recorded for the record at next_offset, after a crash
     in_kafka        INTEGER NOT NULL DEFAULT 0,  -- Kafka has had a committed offset too
-    updated_us      INTEGER NOT NULL, cluster_id TEXT, anchor_offset INTEGER NOT NULL DEFAULT -1, anchor_hash INTEGER NOT NULL DEFAULT 0, anchor_end INTEGER NOT NULL DEFAULT 0, last_offset INTEGER NOT NULL DEFAULT -1, last_hash INTEGER NOT NULL DEFAULT 0, problem TEXT, lost_records INTEGER NOT NULL DEFAULT 0, moved_from INTEGER, replay_until INTEGER NOT NULL DEFAULT 0, types_mark TEXT, moved_us INTEGER, anchor_seen_offset INTEGER, anchor_seen_us INTEGER, last_seen_offset INTEGER, last_seen_us INTEGER,
+    updated_us      INTEGER NOT NULL, cluster_id TEXT, anchor_offset INTEGER NOT NULL DEFAULT -1, anchor_hash INTEGER NOT NULL DEFAULT 0, anchor_end INTEGER NOT NULL DEFAULT 0, last_offset INTEGER NOT NULL DEFAULT -1, last_hash INTEGER NOT NULL DEFAULT 0, problem TEXT, lost_records INTEGER NOT NULL DEFAULT 0, moved_from INTEGER, replay_until INTEGER NOT NULL DEFAULT 0, types_mark TEXT, moved_us INTEGER, anchor_seen_offset INTEGER, anchor_seen_us INTEGER, last_seen_offset INTEGER, last_seen_us INTEGER, standby TEXT, standby_until_us INTEGER,
     PRIMARY KEY (colonia, grupo, topic, part)
 ) STRICT, WITHOUT ROWID;
 

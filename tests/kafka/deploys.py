@@ -188,6 +188,9 @@ def test_a_standby_with_a_type_that_nobody_reads_becomes_a_problem_and_can_be_re
         s.sql("UPDATE core.kafka_unread SET since_us = since_us - 60000000")
         assert standbys(s) == [("consumer_standby", "problem")], s.run("doctor").out
         s.stop(new)
+        assert not s.sql("SELECT problem FROM core.kafka_position WHERE problem IS NOT NULL"), "release 0.8.0 would report lost records"
+        s.sql("UPDATE core.kafka_position SET standby_until = standby_until - interval '1 min'")
+        assert standbys(s) == [("consumer_stopped", "problem")], s.run("doctor").out
         s.ok("consumers", "retire", "stock", "--group", "second", "--reason", "rolled back", "--yes")
         assert not standbys(s)
 

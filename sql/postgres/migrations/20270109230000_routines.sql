@@ -296,6 +296,20 @@ CREATE OR REPLACE FUNCTION core.is_reload(p_difference text) RETURNS boolean
             JOIN core.restore_step s ON s.id = w.step AND s.xmin::text = w.written_by))) IS TRUE
 $$;
 
+-- source: core/kafka_note_standby 16baf011286fcdc0e862fa172529ee7c0cd043d6306a2f8548a70f4ab521fbb6
+
+-- Notes for p_ms that a group waits for another reader. It skips the positions that a handler has locked.
+CREATE OR REPLACE FUNCTION core.kafka_note_standby(p_colonia text, p_grupo text, p_code text, p_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE core.kafka_position p
+    SET standby = p_code, standby_until = clock_timestamp() + p_ms * interval '1 ms'
+    WHERE (p.colonia, p.grupo, p.topic, p.part) IN (
+        SELECT k.colonia, k.grupo, k.topic, k.part
+        FROM core.kafka_position k
+        WHERE (k.colonia, k.grupo) = (p_colonia, p_grupo)
+        FOR NO KEY UPDATE SKIP LOCKED)
+$$;
+
 -- source: core/lease_set_retry 029ba2a30fa2185f4887500db06db1eee758d3c12b4b424c488fae11272be5c3
 
 -- Records on a lease that its holder is retrying, and why.

@@ -47,7 +47,11 @@ SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_off
     (extract(epoch FROM p.behind_since) * 1e6)::int8,
     (extract(epoch FROM coalesce(p.updated_at, s.asked_at)) * 1e6)::int8, l.holder, l.running_sequence,
     (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8,
-    CASE WHEN z.part IS NULL THEN p.problem ELSE 'KAFKA_TOPIC_REPLACED' END,
+    CASE
+        WHEN z.part IS NOT NULL THEN 'KAFKA_TOPIC_REPLACED'
+        WHEN p.problem IS NOT NULL THEN p.problem
+        WHEN l.holder IS NULL AND p.standby_until > pg_catalog.clock_timestamp() THEN p.standby
+    END,
     CASE WHEN z.part IS NULL THEN p.lost_records ELSE p.end_offset - p.next_offset END, s.first_offset, s.end_offset,
     s.expiring_offset, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - s.asked_at))::int8,
     (p.updated_at > s.asked_at)::int::int8, coalesce(f.code, s.code), coalesce(f.reason, s.reason),
@@ -83,6 +87,12 @@ CROSS JOIN LATERAL (
         LIMIT 10000) k
     LEFT JOIN core.event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL) w
 ORDER BY x.colonia COLLATE "C", x.grupo COLLATE "C", x.topic COLLATE "C", x.part;
+
+-- name: kafka_note_standby
+-- statement: writes
+-- params: colonia text, grupo text, code text, valid_ms int
+-- Locks the group's positions, and skips locked ones.
+SELECT core.kafka_note_standby($1::text, $2::text, $3::text, $4::int8);
 
 -- name: kafka_note_survey
 -- statement: writes

@@ -40,7 +40,8 @@ WITH survey AS MATERIALIZED (
 )
 SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behind_since_us,
     coalesce(p.updated_us, s.asked_us), l.holder, l.running_sequence, (?22 - l.running_since_us) / 1000,
-    iif(z.part IS NULL, p.problem, 'KAFKA_TOPIC_REPLACED'),
+    iif(z.part IS NULL, coalesce(p.problem, iif(l.holder IS NULL AND p.standby_until_us > ?20, p.standby, NULL)),
+        'KAFKA_TOPIC_REPLACED'),
     iif(z.part IS NULL, p.lost_records, p.end_offset - p.next_offset), s.first_offset, s.end_offset, s.expiring_offset,
     (?20 - s.asked_us) / 1000000, p.updated_us > s.asked_us, coalesce(f.code, s.code), coalesce(f.reason, s.reason),
     (?20 - coalesce(f.asked_us, s.asked_us)) / 1000000, (
@@ -85,6 +86,12 @@ LEFT JOIN survey z ON z.topic = x.topic
     AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
 LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?21 AND l.boot_us > ?22
 ORDER BY x.colonia, x.grupo, x.topic, x.part;
+
+-- name: kafka_note_standby
+-- Index: core_kafka_position's own.
+UPDATE core_kafka_position
+SET standby = ?3, standby_until_us = ?20 + ?4 * 1000
+WHERE colonia = ?1 AND grupo = ?2;
 
 -- name: kafka_note_survey
 -- Needs the write transaction. Reads all of core_kafka_position. Index: core_kafka_partition's own.

@@ -96,6 +96,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270104235959_needs_0_7_0.sql',
     '../../../sql/postgres/migrations/20270109130000_addresses.sql',
     '../../../sql/postgres/migrations/20270109130000_wal_record.sql',
+    '../../../sql/postgres/migrations/20270109140000_kafka_standby.sql',
     '../../../sql/postgres/migrations/20270109230000_routines.sql',
     '../../../sql/postgres/migrations/20270109231000_drop_replaced.sql',
     '../../../sql/postgres/migrations/20270109235959_needs_0_8_0.sql',

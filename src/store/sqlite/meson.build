@@ -82,6 +82,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270104220000_retry_reason.sql',
     '../../../sql/sqlite/migrations/20270104235959_needs_0_7_0.sql',
     '../../../sql/sqlite/migrations/20270109120000_drop_clearances.sql',
+    '../../../sql/sqlite/migrations/20270109140000_kafka_standby.sql',
     '../../../sql/sqlite/migrations/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

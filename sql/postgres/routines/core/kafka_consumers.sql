@@ -230,6 +230,18 @@ CREATE OR REPLACE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text,
     WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo) AND p.problem IS NULL
 $$;
 
+-- Notes for p_ms that a group waits for another reader. It skips the positions that a handler has locked.
+CREATE OR REPLACE FUNCTION core.kafka_note_standby(p_colonia text, p_grupo text, p_code text, p_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE core.kafka_position p
+    SET standby = p_code, standby_until = clock_timestamp() + p_ms * interval '1 ms'
+    WHERE (p.colonia, p.grupo, p.topic, p.part) IN (
+        SELECT k.colonia, k.grupo, k.topic, k.part
+        FROM core.kafka_position k
+        WHERE (k.colonia, k.grupo) = (p_colonia, p_grupo)
+        FOR NO KEY UPDATE SKIP LOCKED)
+$$;
+
 -- Stops a group's type where it is. Waits for a handler's open transaction, and a new token refuses a member whose
 -- lease has expired. With p_retire, the group is retired from each topic in which that was its last type.
 CREATE OR REPLACE FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) RETURNS void

@@ -22,24 +22,19 @@ static int64_t next_offset_of(const trilha_sql_kafka_partitions_row *row) {
   return is_unplaced(row) ? row->asked_first : row->next_offset;
 }
 
-static bool has_waited(const trilha_sql_kafka_partitions_row *row) {
+static bool stands_by(const trilha_sql_kafka_partitions_row *row) {
   return trilha_text_is(row->problem, TRILHA_KAFKA_STANDING_BY) ||
          trilha_text_is(row->problem, TRILHA_KAFKA_TYPE_TAKEN);
 }
 
-/* A member that waits also marks the partitions that others of its group go on reading. */
-static bool stands_by(const trilha_sql_kafka_partitions_row *row) {
-  return has_waited(row) && row->holder.data == NULL;
-}
-
 static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row) {
-  trilha_kafka_health h = {.problem = has_waited(row) ? NULL : row->problem.data,
+  trilha_kafka_health h = {.problem = stands_by(row) ? NULL : row->problem.data,
                            .lost_records = row->lost_records,
                            .waiting_records = row->waiting,
                            .waiting_for = row->waiting_for.data,
                            .checked_seconds = !row->has_asked_s ? -1 : larger(row->asked_s, 0)};
   /* The position stays behind while another group handles the records, so their deletion loses nothing. */
-  if (stands_by(row) && trilha_text_is(row->problem, TRILHA_KAFKA_STANDING_BY)) return h;
+  if (trilha_text_is(row->problem, TRILHA_KAFKA_STANDING_BY)) return h;
   const int64_t next = next_offset_of(row), first = row->asked_first;
   /* A position that has moved since the brokers were asked may count in a recreated topic. */
   const bool comparable = !row->moved_since;

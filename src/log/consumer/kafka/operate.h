@@ -6,7 +6,7 @@
 #include "kafka/settings.h"
 #include "trilha/kafka.h"
 
-/* The stored problems of a group that waits for another reader: that one reads all of its types, or only some. */
+/* The stored notes of a group that waits for another reader: that one reads all of its types, or only some. */
 #define TRILHA_KAFKA_STANDING_BY "KAFKA_STANDING_BY"
 #define TRILHA_KAFKA_TYPE_TAKEN  "KAFKA_TYPE_TAKEN"
 

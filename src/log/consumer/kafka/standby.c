@@ -199,13 +199,16 @@ static trilha_status refuse_in_copy(trilha_kafka_feed *f, trilha_error *err) {
   return status == TRILHA_OK ? trilha_consumer_copy_held(err) : status;
 }
 
-/* Shows the wait to the health checks, until a member claims the partitions. */
-static trilha_status note_wait(const trilha_kafka_feed *f, const trilha_kafka_wait *wait, trilha_error *err) {
-  const trilha_consumer *c = f->consumer;
-  const trilha_kafka_partition group = {.colonia = c->options.colonia, .grupo = c->options.grupo};
+/* Shows the wait to the health checks. The note expires, so that a standby that has died is reported as stopped. */
+static trilha_status note_wait(const trilha_consumer *c, const trilha_kafka_wait *wait, trilha_error *err) {
+  enum { SLOW_TRY_MS = 30000 };
   const bool all_are_read = (size_t)__builtin_popcountll(wait->types) == c->options.type_count;
-  return f->op->note_problem(c->store, &group,
-                             trilha_text_of(all_are_read ? TRILHA_KAFKA_STANDING_BY : TRILHA_KAFKA_TYPE_TAKEN), err);
+  const trilha_sql_kafka_note_standby_params params = {
+      .colonia = c->options.colonia,
+      .grupo = c->options.grupo,
+      .code = trilha_text_of(all_are_read ? TRILHA_KAFKA_STANDING_BY : TRILHA_KAFKA_TYPE_TAKEN),
+      .valid_ms = (int64_t)c->options.lease_ms + SLOW_TRY_MS};
+  return trilha_statement_on_log(c->store, trilha_sql_kafka_note_standby(&params), err);
 }
 
 typedef struct obstacle {
@@ -239,7 +242,7 @@ static trilha_status try_lease(trilha_kafka_feed *f, obstacle *o, trilha_error *
     status = trilha_kafka_take_over(f, &wait, err);
     memcpy(o->holder, wait.holder, sizeof o->holder);
   }
-  if (status == TRILHA_OK && wait.types != 0) status = note_wait(f, &wait, err);
+  if (status == TRILHA_OK && wait.types != 0) status = note_wait(c, &wait, err);
   if (status == TRILHA_OK)
     status = op->lease_declare(c->store, &c->lease, trilha_text_of(trilha_guarantee_name(c->options.guarantee)),
                                c->options.because, soon(), err);
