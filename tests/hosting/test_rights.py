@@ -146,7 +146,8 @@ def test_every_kind_of_drift_is_reported_and_repaired():
         c.trilha("owner", "grant", "app", "--duty", "writer")
         c.trilha("owner", "outbox", "grant", "app", *SHOP, "--duty", "producer")
         c.sql("owner", f"GRANT USAGE ON SCHEMA core TO colony; GRANT EXECUTE ON FUNCTION {ADVANCE}, core.delivery_confirm, core.lock_pattern, "
-              "core.kafka_step, core.kafka_finish, core.event_finish, core.require_standby TO colony; GRANT USAGE ON SCHEMA shop TO anon")
+              "core.kafka_step, core.kafka_finish, core.event_finish, core.require_standby TO colony; GRANT USAGE ON SCHEMA shop TO anon;"
+              "GRANT UPDATE ON SEQUENCE core.event_log_wal_record TO colony")
         right = c.privileges()
         c.sql("owner", grant_everything("PUBLIC") + grant_everything("anon WITH GRANT OPTION") + """
             GRANT ALL ON SCHEMA core TO anon, PUBLIC; GRANT SELECT ON core.event_log TO app WITH GRANT OPTION;
