@@ -79,7 +79,8 @@ public sealed class FailoverTests : IDisposable
     {
         await using (App installer = new(Node("a")))
             TestDatabase.Create(installer.Host.Services);
-        var hosts = "ab".Select(name => new NpgsqlConnectionStringBuilder(Node($"{name}").ConnectionString))
+        var hosts = "ab"
+            .Select(name => new NpgsqlConnectionStringBuilder(Node($"{name}").ConnectionString))
             .Select(each => $"{each.Host}:{each.Port}");
         App app = new(Node("a"))
         {
@@ -87,7 +88,9 @@ public sealed class FailoverTests : IDisposable
             Budget = t => t.Use<Gate>(),
             Register = services => services.AddSingleton(gate),
         };
-        await app.StartRelayAsync(options => (options.MaxConcurrency, options.MaxLanes, options.MaxLanesPerTenant) = (1, 32, 32));
+        await app.StartRelayAsync(options =>
+            (options.MaxConcurrency, options.MaxLanes, options.MaxLanesPerTenant) = (1, 32, 32)
+        );
         return app;
     }
 

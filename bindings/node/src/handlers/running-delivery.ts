@@ -236,7 +236,8 @@ export class RunningDelivery implements Delivery {
     const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
     // The relay reports a failover, and delivers the message again.
     const isVoid = thrown instanceof TrilhaError && thrown.code === 'SERVER_CHANGED';
-    if (!this.#reported && !isAbort && !isVoid) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
+    if (!this.#reported && !isAbort && !isVoid)
+      this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
     this.#reported = true;
   }
 

@@ -17,7 +17,14 @@ import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { STANDBY_SETTINGS } from './standby.js';
-import { type Statement, askingAccept, catalogAccept, checkingSource, inboxStatements, lateRowColumns } from './statements.js';
+import {
+  type Statement,
+  askingAccept,
+  catalogAccept,
+  checkingSource,
+  inboxStatements,
+  lateRowColumns,
+} from './statements.js';
 import { preventCommit, statement } from './run-statement.js';
 import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
