@@ -129,7 +129,8 @@ def test_a_commit_waits_through_a_pooler_with_the_standby_function_and_without_i
     assert store.run("outbox", "install", "-S", "billing").status == 0
     node = start(primary.pooled)
     functions = ("core.require_standby", "billing.outbox_require_standby")
-    assert primary.sql("SELECT count(*), count(DISTINCT regexp_replace(prosrc, '[a-z_.]+_wal_record', '')) FROM pg_proc WHERE proname LIKE '%require_standby'") == [("2", "1")]
+    bodies = primary.sql("SELECT regexp_replace(prosrc, 'setval[^,]*_wal_record', '') FROM pg_proc WHERE proname LIKE '%require_standby'")
+    assert len(bodies) == 2 and bodies[0] == bodies[1], bodies
     assert primary.sql("SELECT core.require_standby(), pg_current_xact_id_if_assigned()") == [("f", "")]
 
     def all_wait() -> None:
