@@ -25,7 +25,7 @@ static trilha_status keep(void *user, const trilha_sql_history_row *row, trilha_
 
 trilha_status trilha_outbox_history_read(trilha_outbox_store *store, bool asks_log, trilha_outbox_history *ret_history,
                                          trilha_error *err) {
-  const trilha_sql_history_params params = {.addresses = trilha_store_addresses(NULL, store)};
+  const trilha_sql_history_params params = {.addresses = trilha_outbox_addresses(store)};
   *ret_history = (trilha_outbox_history){0};
   const trilha_status status = trilha_statement_on_outbox(store, trilha_sql_history(&params, keep, ret_history), err);
   if (status != TRILHA_OK || ret_history->erases || !ret_history->has_log || !(asks_log || ret_history->unchecked))
@@ -35,7 +35,7 @@ trilha_status trilha_outbox_history_read(trilha_outbox_store *store, bool asks_l
 }
 
 trilha_status trilha_log_record_address(trilha_store *log, trilha_error *err) {
-  const trilha_sql_history_log_address_unrecorded_params params = {.addresses = trilha_store_addresses(log, NULL)};
+  const trilha_sql_history_log_address_unrecorded_params params = {.addresses = trilha_log_addresses(log)};
   bool unrecorded = false;
   const trilha_status status =
       trilha_statement_on_log(log, trilha_sql_history_log_address_unrecorded_into(&params, &unrecorded), err);

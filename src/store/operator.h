@@ -28,7 +28,7 @@ typedef struct trilha_operator_operations {
   trilha_status (*clean_files)(trilha_store *log, trilha_outbox_store *outbox, bool scrub, trilha_error *err);
   /* Of whichever is not NULL, and borrowed from it. */
   trilha_database_address (*address)(trilha_store *log, trilha_outbox_store *outbox);
-  /* Likewise, for trilha_store_addresses(). May be NULL. */
+  /* Likewise, for trilha_log_addresses() and trilha_outbox_addresses(). May be NULL. */
   const char *(*addresses)(trilha_store *log, trilha_outbox_store *outbox);
   /* Makes an idle handle that of another outbox in its database. After a failure, close it. May be NULL. */
   trilha_status (*switch_outbox)(trilha_outbox_store *store, const char *schema, trilha_error *err);
@@ -36,9 +36,14 @@ typedef struct trilha_operator_operations {
 
 /* The addresses by which this process reaches the database of a log or an outbox, as a JSON array. The database tells a
  * copy by them (sql/postgres/routines/core/addresses.sql). Absent on SQLite. */
-static inline trilha_text trilha_store_addresses(trilha_store *log, trilha_outbox_store *outbox) {
-  const trilha_operator_operations *op = log != NULL ? log->op->statements : outbox->op->statements;
-  return trilha_text_of(op->addresses == NULL ? NULL : op->addresses(log, outbox));
+static inline trilha_text trilha_log_addresses(trilha_store *log) {
+  const trilha_operator_operations *op = log->op->statements;
+  return trilha_text_of(op->addresses == NULL ? NULL : op->addresses(log, NULL));
+}
+
+static inline trilha_text trilha_outbox_addresses(trilha_outbox_store *outbox) {
+  const trilha_operator_operations *op = outbox->op->statements;
+  return trilha_text_of(op->addresses == NULL ? NULL : op->addresses(NULL, outbox));
 }
 
 /* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays in

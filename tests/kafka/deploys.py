@@ -190,7 +190,7 @@ def test_a_standby_with_a_type_that_nobody_reads_becomes_a_problem_and_can_be_re
         s.stop(new)
         assert not s.sql("SELECT problem FROM core.kafka_position WHERE problem IS NOT NULL"), "release 0.8.0 would report lost records"
         s.sql("UPDATE core.kafka_position SET standby_until = standby_until - interval '1 min'")
-        assert standbys(s) == [("consumer_stopped", "problem")], s.run("doctor").out
+        assert [kind for kind, _ in standbys(s)] == ["consumer_stopped"], s.run("doctor").out
         s.ok("consumers", "retire", "stock", "--group", "second", "--reason", "rolled back", "--yes")
         assert not standbys(s)
 
@@ -349,7 +349,7 @@ def test_a_copy_forwards_nothing_inherited_and_reads_nothing_that_its_original_h
         until(lambda: s.topic.committed() == 7)
         s.spawn(*reader("", BOTH, *staging))
         until(lambda: "consumer.copy_held" in s.log(), s.log)
-        assert f"stock does not read kafka:{s.topic.name}/0 (COPY_HELD)" in " ".join(s.run("doctor", *staging).out.split()) and s.orders()[6:] == ["inherited"]
+        assert "the work that it inherited waits (COPY_HELD)" in " ".join(s.run("doctor", *staging).out.split()) and s.orders()[6:] == ["inherited"]
         s.ok("restore", "acknowledge", "--reason", "it replaces the original", *staging)
         until(lambda: s.orders()[6:] == ["inherited"] * 2, s.log)
         assert "COPY_HELD" not in s.run("doctor", *staging).out

@@ -47,8 +47,7 @@ trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place
   trilha_archive_records tail = {0};
   const trilha_statement_call file = trilha_sql_archive_database_file(keep_file, p);
   trilha_status status = trilha_archive_sql(a, file, trilha_archive_soon(), err);
-  const trilha_sql_archive_place_params where = {.inode = p->inode,
-                                                 .addresses = trilha_store_addresses(a->store, NULL)};
+  const trilha_sql_archive_place_params where = {.inode = p->inode, .addresses = trilha_log_addresses(a->store)};
   const trilha_statement_call place = trilha_sql_archive_place(&where, keep_place, p);
   if (status == TRILHA_OK) status = trilha_archive_read_tail(a, &tail, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(a, place, trilha_archive_soon(), err);
@@ -187,7 +186,7 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
       .location = trilha_text_of(p->location),
       .last_sequence = claim->last > p->newest.last ? claim->last : p->newest.last,
       .inode = p->inode,
-      .addresses = trilha_store_addresses(a->store, NULL)};
+      .addresses = trilha_log_addresses(a->store)};
   const trilha_sql_archive_confirm_claim_params change = {
       .token = trilha_text_of(token),
       .previous_location = trilha_text_of(p->recorded),

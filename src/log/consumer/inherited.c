@@ -23,7 +23,7 @@ static trilha_status visit_held(trilha_store *store, trilha_buffer *list, trilha
   if (list->size == 0) return trilha_buffer_check(list, err);
   trilha_buffer_add_char(list, ']');
   const trilha_sql_log_inherited_unread_params params = {.cursors = trilha_buffer_text(list),
-                                                         .addresses = trilha_store_addresses(store, NULL)};
+                                                         .addresses = trilha_log_addresses(store)};
   const trilha_status status = trilha_buffer_check(list, err);
   return status == TRILHA_OK
              ? trilha_statement_on_log(store, trilha_sql_log_inherited_unread(&params, visit, user), err)

@@ -72,12 +72,14 @@ trilha_status trilha_log_may_be_behind(trilha_sealer *sealer, bool *ret_may, tri
 }
 
 /* The header names no key store, so that the copies of a template do not come to share one. */
-static trilha_status append_id(trilha_sealer *sealer, const char *id, trilha_error *err) {
+static trilha_status append_id(const trilha_erasures *list, const char *id, trilha_error *err) {
+  trilha_sealer *sealer = list->sealer;
   TRILHA_BUFFER_SCOPED line = {0};
   char since[TRILHA_TIMESTAMP_SIZE];
   const trilha_status status = trilha_log_since(sealer->parts.log, since, err);
   trilha_ledger_entry header = {.is_header = true,
                                 .key_store = "none",
+                                .copy_depth = list->copy_depth,
                                 .erased_ms = trilha_clock_wall_us() / 1000,
                                 .log_since = trilha_text_of(since)};
   memcpy(header.ledger_id, id, sizeof header.ledger_id);
@@ -88,12 +90,12 @@ static trilha_status append_id(trilha_sealer *sealer, const char *id, trilha_err
 trilha_status trilha_ledger_identify(trilha_erasures *list, trilha_error *err) {
   unsigned char random[TRILHA_LEDGER_ID_SIZE / 2] = {0};
   if (list->has_known_id) return TRILHA_OK;
-  if (list->known_id[0] != '\0') return append_id(list->sealer, list->known_id, err);
+  if (list->known_id[0] != '\0') return append_id(list, list->known_id, err);
   trilha_status status = TRILHA_OK;
   if (list->first_id[0] == '\0') {
     status = trilha_seal_random(random, sizeof random, err);
     trilha_hex(random, sizeof random, list->first_id);
-    if (status == TRILHA_OK) status = append_id(list->sealer, list->first_id, err);
+    if (status == TRILHA_OK) status = append_id(list, list->first_id, err);
   }
   if (list->copy_depth != 0) return status;
   const trilha_sql_state_add_params params = {.name = TRILHA_TEXT(KNOWN_ID), .value = trilha_text_of(list->first_id)};

@@ -73,7 +73,7 @@ static trilha_status note_empty(trilha_relay_worker *worker, trilha_outbox_histo
 trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) {
   trilha_outbox_history history;
   trilha_status status = read_history(worker, &history, err);
-  const trilha_sql_history_record_move_params move = {.addresses = trilha_store_addresses(NULL, worker->store)};
+  const trilha_sql_history_record_move_params move = {.addresses = trilha_outbox_addresses(worker->store)};
   if (status == TRILHA_OK && history.unrecorded_move)
     status = trilha_statement_on_outbox(worker->store, trilha_sql_history_record_move(&move), err);
   if (status == TRILHA_OK && history.unchecked && !history.has_messages) status = note_empty(worker, &history, err);

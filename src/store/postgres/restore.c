@@ -48,7 +48,8 @@ static trilha_status state(trilha_restore_target target, trilha_restore_state *s
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, trilha_store_addresses(target.log, target.outbox));
+  trilha_pg_add_text(&p,
+                     target.outbox != NULL ? trilha_outbox_addresses(target.outbox) : trilha_log_addresses(target.log));
   const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_log_state, .parameters = &p, .once = true};
   trilha_status status = target.log != NULL
                              ? run_on_log(target.log, &step, 1, &r, err)
@@ -102,7 +103,8 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
   trilha_pg_add_text(&p, step->user);
   trilha_pg_add_text(&p, step->reason);
   add_count(&p, step->by_distance ? -1 : step->next_sequence);
-  trilha_pg_add_text(&p, trilha_store_addresses(target.log, target.outbox));
+  trilha_pg_add_text(&p,
+                     target.outbox != NULL ? trilha_outbox_addresses(target.outbox) : trilha_log_addresses(target.log));
   if (target.log != NULL) {
     trilha_pg_store *s = trilha_pg_of(target.log);
     const trilha_pg_step query = {.sql = trilha_sql_postgres_restore_log_apply, .parameters = &p, .once = true};

@@ -199,6 +199,7 @@ def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> 
         copy = dumped(scene)
         copy.publish(1)
         copy.run(*failing)
+        scene.folder.write("mail", "")
         consumer = copy.start(*consume("mail"), stderr="consumer.log")
         try:
             wait_until(lambda: handled(scene, "mail") == 1, "its start retries the copy's own")

@@ -282,7 +282,7 @@ def test_an_original_skips_the_erasures_in_a_ledger_that_its_detached_copy_began
             site.db = detach_copy_of(scene, original, "staging")
             site.forget("ana")
             site.db = backup
-            assert "ERASURE_LEDGER_FOREIGN" in site.restore("begin", status=1).err
+            assert "ERASURE_LEDGER_MISSING" in site.restore("begin", status=2).err
             site.db = original
             site.run("subject", "ledger", "--rebuild", *WHY)
             assert site.opened() == [whole("ana", "stays"), whole("bia", "goes")]
@@ -312,7 +312,7 @@ def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_or
                 assert ("a detached copy wrote" in site.run("subject", "reapply").err) == (erased < 3)
                 assert site.opened() == [ERASED] * erased + [whole(who, "stays") for who in people[erased:]]
         # The members of an ordinary erasure name no real key.
-        assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1]) if "ledger_id" not in line} == {("0" * 32, "none")}
+        assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1])} == {("0" * 32, "none")}
 
 
 def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
