@@ -185,7 +185,10 @@ public class ErasureTests
 
     private static void RunWithKeys(TestDatabase database, string folder, params string[] arguments)
     {
-        File.WriteAllText($"{folder}/trilha.yaml", "keyring: file:keys\nerasure_ledger: keys.erasures\n");
+        File.WriteAllText(
+            $"{folder}/trilha.yaml",
+            $"keyring: file:{folder}/keys\nerasure_ledger: {LedgerIn(folder)}\n"
+        );
         Run([.. arguments, "--config", $"{folder}/trilha.yaml", "--store", database.ConnectionString]);
     }
 
