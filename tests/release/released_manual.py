@@ -15,7 +15,7 @@ FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/
          "bindings/dotnet/tests/Shared", "bindings/dotnet/tests/Trilha.Tests/Support")  # the tests of examples/dotnet use the last two
 # The changelog's upgrade steps that the manual's own programs need, by release: (files, pattern, replacement).
 UPGRADE_STEPS: dict[str, list[tuple[str, str, str]]] = {"0.8.0": [
-    # A test's handler takes the connection, and shares its transaction with the example's.
+    # The example creates its handler's connection, which a test's handler also takes.
     ("examples/dotnet/*/*.cs", r"(Handle<RequestChanged, \w+>)\(\)", r"\1(isolationLevel: System.Data.IsolationLevel.ReadCommitted)"),
     *((files, r'export TRILHA_KEYRING="?file:\$PWD/keys"?', r"\g<0> TRILHA_ERASURE_LEDGER=$PWD/keys.erasures")
       for files in ("docs/event-log/sealed-fields.md", "tests/docs/before/docs-event-log-keys.md.sh")),

@@ -17,15 +17,13 @@ public static class Composition
             ?? throw new InvalidOperationException("Set ConnectionStrings:Purchasing.");
         // Purchasing and the budget share a connection, so that they can share a transaction.
         services.AddScoped(_ => Connect(database));
-        services.AddDbContext<PurchasingDb>(
-            (scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false)
-        );
+        services.AddDbContext<PurchasingDb>((scope, options) => Use(options, scope.GetRequiredService<DbConnection>()));
         services
-            .AddDbContext<BudgetDb>(
-                (scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false)
-            )
+            .AddDbContext<BudgetDb>((scope, options) => Use(options, scope.GetRequiredService<DbConnection>()))
             .AddScoped<BudgetLedger>();
-        services.AddDbContext<NotificationsDb>(options => Use(options, Connect(database), owned: true));
+        services.AddDbContext<NotificationsDb>(options =>
+            _ = IsSqlite(database) ? options.UseSqlite(database) : options.UseNpgsql(database)
+        );
 
         services.AddMediatR(mediator =>
             mediator
@@ -63,14 +61,12 @@ public static class Composition
             .AddTrilha<NotificationsDb>("notifications", t => t.Handle<RequestChanged, NotifyOfRequest>())
             .AddTrilhaRelay();
 
-    private static DbConnection Connect(string database) =>
-        database.StartsWith("Data Source=", StringComparison.OrdinalIgnoreCase)
-            ? new SqliteConnection(database)
-            : new NpgsqlConnection(database);
+    private static bool IsSqlite(string database) =>
+        database.StartsWith("Data Source=", StringComparison.OrdinalIgnoreCase);
 
-    private static void Use(DbContextOptionsBuilder options, DbConnection connection, bool owned) =>
-        _ =
-            connection is SqliteConnection
-                ? options.UseSqlite(connection, owned)
-                : options.UseNpgsql(connection, owned);
+    private static DbConnection Connect(string database) =>
+        IsSqlite(database) ? new SqliteConnection(database) : new NpgsqlConnection(database);
+
+    private static void Use(DbContextOptionsBuilder options, DbConnection connection) =>
+        _ = connection is SqliteConnection ? options.UseSqlite(connection) : options.UseNpgsql(connection);
 }
