@@ -138,14 +138,14 @@ public class ErasureTests
         await SendComplaintsAsync(original, folder);
 
         await using App app = new(original.Database) { Purchasing = Declare };
-        var error = await Assert.ThrowsAsync<TrilhaException>(() =>
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() =>
             app.StartRelayAsync(options =>
             {
                 options.Keyring = $"file:{folder}/keys";
                 options.ErasureLedger = named ? LedgerIn(elsewhere) : null;
             })
         );
-        Assert.Equal(code, error.Code);
+        Assert.Equal(code, Assert.IsType<TrilhaException>(error.InnerException).Code);
         Assert.Empty(app.Calls);
     }
 
