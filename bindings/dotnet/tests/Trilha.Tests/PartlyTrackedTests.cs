@@ -173,7 +173,7 @@ public class PartlyTrackedTests
                 db.Scans.Single().Text = "new";
         });
         Assert.Equal(deletes ? [] : ["new"], Texts(app));
-        Assert.Equal(store == Store.Sqlite ? 1 : 2, app.Calls.Count);
+        Assert.Single(app.Calls);
     }
 
     [Fact]
