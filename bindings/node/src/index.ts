@@ -1,4 +1,4 @@
-export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus.js';
+export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus/bus.js';
 export type { ConcurrencyOptions } from './log/concurrency.js';
 export type { ConsumerOptions } from './log/consumer.js';
 export type { RetryOptions } from './log/retry.js';
@@ -36,7 +36,7 @@ export type {
 } from './foundation/dto.js';
 export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './foundation/errors.js';
 export type { KafkaSettings } from './log/kafka.js';
-export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
+export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './session/options.js';
 export type {
   InstallOutboxOptions,
   OutboxEnvelope,

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { WINDOWS_ADVICE, prebuilt } from './platform.js';
+import { WINDOWS_ADVICE, prebuilt } from './session/platform.js';
 
 const onWindows = process.platform === 'win32';
 /** Windows' exit statuses for a DLL that is missing, damaged, or blocked by policy. */

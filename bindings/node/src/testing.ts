@@ -1,26 +1,26 @@
 import { randomBytes } from 'node:crypto';
-import { type EventBus, openBus } from './bus.js';
+import { type EventBus, openBus } from './bus/bus.js';
 import { invalidArgument } from './foundation/errors.js';
 import { copyJson } from './foundation/payload.js';
 import { checkDelayMs } from './outbox/delay.js';
-import { MemoryOutbox } from './outbox/memory-outbox.js';
+import { MemoryOutbox } from './testing/memory-outbox.js';
 import { type MessageClass, majorOf } from './outbox/message.js';
-import { acceptMocks } from './outbox/mock-transaction.js';
+import { acceptMocks } from './testing/mock-transaction.js';
 import { Outbox, type OutboxMessage, type OutboxOptions } from './outbox/outbox.js';
 import { type EnqueuedMembers, type Recorded, Recorder } from './outbox/recorded.js';
 import type { OutboxEnvelope } from './relay/relay.js';
-import { schedulesOfBus } from './relay/schedules.js';
+import { schedulesOfBus } from './outbox/schedules.js';
 import {
   type BusOptions,
   TEST_SETTINGS,
   type TestSettings,
   checkMilliseconds,
   withConnectionString,
-} from './options.js';
+} from './session/options.js';
 import { createTemporaryStore } from './session/temporary-stores.js';
 import { now, sleep } from './foundation/timers.js';
 
-export { type SelfTestFinding, selfTest } from './health/self-test.js';
+export { type SelfTestFinding, selfTest } from './testing/self-test.js';
 export type { EnqueuedMembers };
 
 export interface TestBusOptions extends BusOptions {

@@ -37,7 +37,7 @@ async function trilha(store: string, ...words: string[]): Promise<string> {
 }
 
 test('a schedule works where import() is refused, as in Jest with CommonJS', async () => {
-  const file = join(PACKAGE, 'dist/src/relay/cron.js');
+  const file = join(PACKAGE, 'dist/src/outbox/cron.js');
   const loaded = {} as { CronTimes: { parse(...values: string[]): Promise<Times> } };
   compileFunction(readFileSync(file, 'utf8'), ['exports', 'require', '__filename'])(loaded, createRequire(file), file);
   assert.equal((await loaded.CronTimes.parse('yearly', YEARLY, 'UTC')).next(0), Date.UTC(1971, 0));
@@ -89,7 +89,7 @@ async function open(t: TestContext) {
 }
 
 test('the times are those of the cases that .NET shares', async () => {
-  const { CronTimes } = (await import(pathToFileURL(join(PACKAGE, 'dist/src/relay/cron.js')).href)) as {
+  const { CronTimes } = (await import(pathToFileURL(join(PACKAGE, 'dist/src/outbox/cron.js')).href)) as {
     CronTimes: { parse(name: string, cron: string, timeZone: string): Promise<Times> };
   };
   for (const { name, cron, timeZone, after, times } of CASES.occurrences) {

@@ -4,7 +4,7 @@ import { Logger } from '@nestjs/common';
 import type { Session } from '../session/session.js';
 import { parsedBody, takeBody } from './body.js';
 import { type ConsoleOptions, callerArguments } from './options.js';
-import { outboxArguments } from './outboxes.js';
+import { outboxArguments } from '../relay/outboxes.js';
 
 const HEADERS = [
   'accept',

@@ -3,7 +3,7 @@ import { join, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { TrilhaError } from '../foundation/errors.js';
-import { sqlStateOf } from '../outbox/database-errors.js';
+import { sqlStateOf } from '../foundation/database-errors.js';
 
 const WRAPPERS_MAX = 8;
 const FRAME_LENGTH_MAX = 1000;

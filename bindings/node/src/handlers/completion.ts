@@ -2,7 +2,7 @@
 import { types } from 'node:util';
 import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { runOnce } from './drizzle-queries.js';
+import { runOnce } from '../orm/drizzle/lazy-queries.js';
 import type { RunningDelivery } from './running-delivery.js';
 
 interface Observable {

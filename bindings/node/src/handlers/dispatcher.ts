@@ -6,7 +6,7 @@ import { TrilhaError } from '../foundation/errors.js';
 import { failureOf } from './failure.js';
 import { LateCall, LateCalls } from './late-calls.js';
 import type { Arguments } from '../session/native.js';
-import { PendingTable } from '../session/pending.js';
+import { PendingTable } from '../foundation/pending.js';
 import { describeAttempt } from './process-span.js';
 import type { DeliveryOwner, HandlerFailure, RunningDelivery, Subject } from './running-delivery.js';
 import { StartQueue } from './start-queue.js';

@@ -3,7 +3,7 @@ import { classOf } from './cause.js';
 import { type Delivery, type HandlerErrorHook, outsideDelivery } from './delivery.js';
 import type { TrilhaError } from '../foundation/errors.js';
 import { isRefusal } from './failure.js';
-import type { Diagnostic } from '../options.js';
+import type { Diagnostic } from '../session/options.js';
 import { now } from '../foundation/timers.js';
 
 /** The same failure of the same handler is logged once in this time. */

@@ -1,5 +1,5 @@
 // The checks of `trilha status` on a bus's log and outboxes, for health().
-import type { Health } from '../bus.js';
+import type { Health } from '../bus/bus.js';
 import { completeAdvice } from '../session/native.js';
 import { now, within } from '../foundation/timers.js';
 import type { KnownOutbox, Session } from '../session/session.js';

@@ -1,5 +1,5 @@
 // The metrics of a bus's log and outboxes, as one text for Prometheus.
-import { type NamedOutbox, outboxArguments } from '../console/outboxes.js';
+import { type NamedOutbox, outboxArguments } from '../relay/outboxes.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import type { OutboxMetric } from '../relay/outbox-records.js';

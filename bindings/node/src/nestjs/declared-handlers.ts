@@ -1,15 +1,15 @@
 // Connects an application's decorated methods to its bus.
 import { isDeepStrictEqual } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
-import { EventBus } from '../bus.js';
+import { EventBus } from '../bus/bus.js';
 import { DEFAULT_WINDOW } from '../log/concurrency.js';
 import type { ConsumerOptions } from '../log/consumer.js';
 import type { Handler, LimitedHandler } from '../handlers/running-delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { observeDrizzleQueries } from '../handlers/drizzle-queries.js';
+import { observeDrizzleQueries } from '../orm/drizzle/lazy-queries.js';
 import { fanOut } from '../handlers/fan-out.js';
-import type { HostFault } from '../health/host-faults.js';
-import { noteAmbientSource } from '../outbox/ambient.js';
+import type { HostFault } from '../session/host-faults.js';
+import { noteAmbientSource } from '../client/ambient.js';
 import { clearInterval, setInterval } from '../foundation/timers.js';
 import {
   type DeclaredHandler,

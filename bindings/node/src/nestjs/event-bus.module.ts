@@ -1,6 +1,6 @@
 import { ConfigurableModuleBuilder, type ConfigurableModuleCls, Global, Module } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import type { BusOptions } from '../options.js';
+import type { BusOptions } from '../session/options.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
 import { EventBusService } from './event-bus.service.js';
 import { EventBusFirstModule, EventBusLastModule } from './lifecycle.js';

@@ -5,11 +5,11 @@ import {
   type OnModuleDestroy,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { EventBus, type Health } from '../bus.js';
+import { EventBus, type Health } from '../bus/bus.js';
 import { type ConsumerOptions, STARTUP_SEQUENCE } from '../log/consumer.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { withHostFaults } from '../health/host-faults.js';
-import type { BusOptions } from '../options.js';
+import { withHostFaults } from '../session/host-faults.js';
+import type { BusOptions } from '../session/options.js';
 import { acceptProxies } from '../foundation/proxies.js';
 import { Session } from '../session/session.js';
 import { now, within } from '../foundation/timers.js';

@@ -1,8 +1,8 @@
 // The decorator that makes a method the handler of typed messages.
 import { invalidArgument } from '../foundation/errors.js';
 import type { Delivery } from '../handlers/delivery.js';
-import { checkMilliseconds } from '../options.js';
-import type { TransactionOptions } from '../outbox/database.js';
+import { checkMilliseconds } from '../session/options.js';
+import type { TransactionOptions } from '../client/adapters.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { declaring } from './decorators.js';

@@ -1,7 +1,7 @@
 export * from '../index.js';
-export { TrilhaConsoleModule } from '../console/console.module.js';
+export { TrilhaConsoleModule } from './console.module.js';
 export type { ConsoleAccess, ConsoleOptions } from '../console/options.js';
-export type { ConsoleOutbox } from '../console/outboxes.js';
+export type { ConsoleOutbox } from '../relay/outboxes.js';
 export { Consume, type ConsumeOptions, type HandlerDecorator, Subscribe } from './decorators.js';
 export { EventBusController, EventBusOperatorModule } from './event-bus.controller.js';
 export { EventBusHealthIndicator } from './event-bus.health.js';

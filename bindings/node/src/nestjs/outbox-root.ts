@@ -8,10 +8,10 @@ import {
 } from '@nestjs/common';
 import { ModuleRef, ModulesContainer } from '@nestjs/core';
 import { invalidArgument } from '../foundation/errors.js';
-import { BUS_OPTIONS, type BusOptions } from '../options.js';
+import { BUS_OPTIONS, type BusOptions } from '../session/options.js';
 import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
 import { type InstallOutboxOptions, type RelayOptions, outboxUrl } from '../relay/relay.js';
-import { type Schedule, Schedules } from '../relay/schedules.js';
+import { type Schedule, Schedules } from '../outbox/schedules.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { type PgConfig, connectionStringOf, isPgConfig } from '../session/pg-config.js';
 import { providersOf } from './discovery.js';

@@ -1,6 +1,6 @@
 // Keeps the application's schema tools from dropping Trilha's tables.
 import type { ModulesContainer } from '@nestjs/core';
-import { refuseDroppingOrm } from '../outbox/mikro-schema.js';
+import { refuseDroppingOrm } from '../orm/mikro-orm/schema.js';
 import type { Session } from '../session/session.js';
 import { providersOf } from './discovery.js';
 

@@ -1,5 +1,5 @@
 // Names the types whose enqueue fails with NO_ROUTE, as in a web process that starts before its worker.
-import type { HostFault } from '../health/host-faults.js';
+import type { HostFault } from '../session/host-faults.js';
 import { definedTypes } from '../outbox/message.js';
 import { storedRoutes, takes } from '../relay/routes.js';
 import type { KnownOutbox, Session } from '../session/session.js';

@@ -1,5 +1,5 @@
 // Names the schedules that a process without a relay has, and that no other process runs.
-import type { HostFault } from '../health/host-faults.js';
+import type { HostFault } from '../session/host-faults.js';
 import { declareHandlers } from '../relay/declaration.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 

@@ -7,16 +7,16 @@ import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { noRows } from './adapter.js';
-import type { Queries, QueryFunction, TransactionOf, Values } from './database.js';
-import { sqlStateOf } from './database-errors.js';
-import type { HandlerLevel } from './handler-level.js';
+import { noRows } from '../orm/adapter.js';
+import type { Queries, QueryFunction, TransactionOf, Values } from '../client/adapters.js';
+import { sqlStateOf } from '../foundation/database-errors.js';
+import type { HandlerLevel } from '../races/handler-level.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
-import { PgPipeline } from './pg-pipeline.js';
+import { PgPipeline } from '../driver/pg/pipeline.js';
 import { withinPoolShare } from './pool-share.js';
-import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
-import { STANDBY_SETTINGS } from './standby.js';
+import { noteInboxHandler, refuseSharedConsumer } from '../relay/shared-consumers.js';
+import { STANDBY_SETTINGS } from '../transaction/standby.js';
 import {
   type Statement,
   askingAccept,
@@ -25,10 +25,10 @@ import {
   inboxStatements,
   lateRowColumns,
 } from './statements.js';
-import { preventCommit, statement } from './run-statement.js';
-import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
+import { preventCommit, statement } from '../client/run-statement.js';
+import { type WatchedTransactionOptions, runTransaction, runWork } from '../client/transaction.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
-import { expectCommit } from './watch.js';
+import { expectCommit } from '../transaction/watch.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
   /** The PostgreSQL schema that has the inbox; on SQLite its tables' prefix. installOutbox() creates one beside every outbox. */

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { EventBus } from '../bus.js';
+import type { EventBus } from '../bus/bus.js';
 import { currentDelivery } from '../handlers/delivery.js';
 import type { RunningDelivery } from '../handlers/dispatcher.js';
 import { type PublishedPayloadOf, withToJson } from '../foundation/dto.js';
@@ -17,15 +17,15 @@ import {
   SynchronousRefusal,
   type Values,
   connectionOf,
-} from './database.js';
+} from '../client/adapters.js';
 import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
-import type { Call } from './dialects.js';
-import type { MemoryOutbox } from './memory-outbox.js';
+import type { Call } from '../transaction/dialects.js';
+import type { MemoryOutbox } from '../testing/memory-outbox.js';
 import { type Members, Recorder, recordOf } from './recorded.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
-import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from './run-statement.js';
-import { wakeAfterCommit } from './watch.js';
+import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from '../client/run-statement.js';
+import { wakeAfterCommit } from '../transaction/watch.js';
 
 export interface OutboxOptions {
   /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */

@@ -1,6 +1,6 @@
 // Keeps one connection of the application's pool free of inbox handlers. A relay leases more messages than a pool has
 // connections, and requests would otherwise queue behind all of them.
-import { fullAdapterOf, isRunner, pgPoolOf } from './database.js';
+import { fullAdapterOf, isRunner, pgPoolOf } from '../client/adapters.js';
 
 interface PgPool {
   options?: { max?: unknown };

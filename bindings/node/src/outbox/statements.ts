@@ -3,10 +3,10 @@
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { catalogColumns } from './catalog.js';
-import type { Queries, Row, Values } from './database.js';
-import { endsWithMark } from './sql-text.js';
-import { STANDBY_SETTINGS, type StandbyFunction } from './standby.js';
+import { catalogColumns } from '../races/catalog.js';
+import type { Queries, Row, Values } from '../client/adapters.js';
+import { endsWithMark } from '../transaction/sql-text.js';
+import { STANDBY_SETTINGS, type StandbyFunction } from '../transaction/standby.js';
 
 /** @internal */
 export interface Statement {

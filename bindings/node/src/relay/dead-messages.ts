@@ -1,5 +1,5 @@
 // Lists and retries the outbox messages that have used up their attempts.
-import type { Audited } from '../bus.js';
+import type { Audited } from '../bus/bus.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, completeAdvice, refuseUnknownOptions } from '../session/native.js';
 import { refuseIgnoredValues } from '../session/option-values.js';

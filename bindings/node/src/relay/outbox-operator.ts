@@ -1,5 +1,5 @@
 // An outbox's metrics and repairs. The library checks the arguments, and refuses an unknown one by name.
-import type { Audited } from '../bus.js';
+import type { Audited } from '../bus/bus.js';
 import {
   RETRY_OPTIONS,
   type RetryDeadMessageOptions,

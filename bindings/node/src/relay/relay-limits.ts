@@ -1,6 +1,6 @@
 // The time limits of a relay's handlers.
 import { invalidArgument } from '../foundation/errors.js';
-import { checkMilliseconds } from '../options.js';
+import { checkMilliseconds } from '../session/options.js';
 import { majorOf } from '../outbox/message.js';
 import type { OutboxEnvelope, OutboxHandler, RelayOptions } from './relay.js';
 import { takes } from './routes.js';

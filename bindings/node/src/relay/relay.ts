@@ -1,5 +1,5 @@
 // The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
-import { noteOutbox } from '../console/outboxes.js';
+import { noteOutbox } from './outboxes.js';
 import type { Delivery } from '../handlers/delivery.js';
 import { type Payload, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
@@ -8,7 +8,7 @@ import { refuseIgnoredValues } from '../session/option-values.js';
 import { declareHandlers } from './declaration.js';
 import { inFlightArguments, relayLimits, typeHandlerOf } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
-import { refuseSharedConsumers } from '../outbox/shared-consumers.js';
+import { refuseSharedConsumers } from './shared-consumers.js';
 import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { resolve, toNamespacedPath } from 'node:path';
 import { type ErrorDetails, TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { WINDOWS_ADVICE, buildAdvice, prebuilt } from '../platform.js';
+import { WINDOWS_ADVICE, buildAdvice, prebuilt } from './platform.js';
 
 export type Handle = { readonly session: unique symbol };
 /** [name, value, name, value...]; a list repeats its name. */

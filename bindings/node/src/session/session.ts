@@ -13,8 +13,8 @@ import {
 import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.js';
 import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from '../handlers/failure-reporter.js';
-import { EventCounts } from '../health/event-counts.js';
-import type { HostFault } from '../health/host-faults.js';
+import { EventCounts } from './event-counts.js';
+import type { HostFault } from './host-faults.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
 import {
@@ -46,13 +46,13 @@ import {
   erasureArguments,
   openArguments,
   withConnectionString,
-} from '../options.js';
-import { inAmbientTransaction } from '../outbox/ambient.js';
-import { inTransaction } from '../outbox/scope.js';
-import { refusePublishInTransaction } from '../outbox/separate-publish.js';
+} from './options.js';
+import { inAmbientTransaction } from '../client/ambient.js';
+import { inTransaction } from '../transaction/scope.js';
+import { refusePublishInTransaction } from '../client/separate-publish.js';
 import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from '../foundation/payload.js';
-import { PendingTable } from './pending.js';
+import { PendingTable } from '../foundation/pending.js';
 import { warnOfMissingRoute } from '../relay/routes.js';
 import { RecentFailures } from '../handlers/recent-failures.js';
 import { type HandlerFailure, RunningDelivery, type Subject } from '../handlers/running-delivery.js';
@@ -61,7 +61,7 @@ import { closeOnStopSignal } from './stop-signals.js';
 import { holdTemporaryStore } from './temporary-stores.js';
 import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
 import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
-import { typeArguments } from '../log/type-files.js';
+import { typeArguments } from './type-files.js';
 
 const HANDLER_TIMEOUT_MS = 30_000;
 const SHUTDOWN_TIMEOUT_MS = 10_000;
