@@ -442,6 +442,204 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_debts_follow abe89a84a7169b3db91b29a9896dd69e566720dddc07ef90286d5beadd4c90dc
+
+-- Part of outbox_follow_builds: forgets the debts that are paid, and gives the others their destinations.
+CREATE OR REPLACE FUNCTION {{p}}outbox_debts_follow() RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    due record;
+BEGIN
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_debt) THEN RETURN; END IF;
+    DELETE FROM {{p}}outbox_debt b
+    WHERE (b.type_pattern, b.destination_name) IN (TABLE {{p}}outbox_debt_paid);
+    FOR due IN
+        SELECT *
+        FROM {{p}}outbox_debt b
+        WHERE b.destination_name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        BEGIN
+            PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
+            PERFORM {{p}}outbox_route_delete(due.type_pattern, due.destination_name);
+            DELETE FROM {{p}}outbox_route_history h WHERE h.destination_name = due.destination_name;
+        EXCEPTION WHEN SQLSTATE 'TL001' THEN -- no number is free, so the messages wait at the shared destination
+        END;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_declarations ce6123ee983b3db26defdf567ae2c7528d0b10a9e54ae06a273949ca0b478b3e
+
+-- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
+-- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's
+-- backlog. Reads up to 1,000 waiting messages for each route that a migration has removed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
+    RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
+        is_shared boolean, has_work boolean, lineage text, inbox text, digests text, is_newest boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT CASE WHEN h.unwanted AND (r.type_pattern IS NOT NULL OR EXISTS (
+            SELECT
+            FROM (
+                SELECT g.message_type
+                FROM {{p}}outbox_lane l
+                CROSS JOIN LATERAL (
+                    SELECT o.message_type
+                    FROM {{p}}outbox_message o
+                    WHERE o.aggregate_id = l.aggregate_id AND o.aggregate_sequence >= l.head_sequence
+                        AND (o.destinations >> l.destination) & 1 = 1 OFFSET 0) g
+                WHERE l.destination = (
+                    SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)
+                LIMIT 1000) sample
+            WHERE {{p}}outbox_pattern_takes(h.type_pattern, sample.message_type))) THEN 'leaving' ELSE 'route' END,
+        coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
+        '', 0, r.type_pattern IS NOT NULL,
+        EXISTS (SELECT FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
+        r.type_pattern IS NULL AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)),
+        '', '', '', false
+    FROM {{p}}outbox_route_named r
+    FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
+    UNION ALL
+    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_at IS NULL,
+        k.lineage, k.inbox, k.digests, k.is_newest
+    FROM {{p}}outbox_known_handler k
+    UNION ALL
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, '', '', false
+    FROM {{p}}outbox_debt b
+    UNION ALL
+    SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
+        s.build NOT IN (SELECT {{p}}outbox_builds_gone(true)), false, false, '', '', '', false
+    FROM {{p}}outbox_declared_schedule s
+    UNION ALL
+    SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
+        last.settled_at > now() OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_destination t
+            JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
+            WHERE t.name = m.destination_name AND g.created_at < last.settled_at)
+        OR (NOT m.shared AND m.since IS NOT NULL AND m.destination_name <> last.destination_name AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            CROSS JOIN LATERAL (
+                SELECT
+                FROM {{p}}outbox_message g
+                WHERE g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+                    AND (g.destinations >> l.destination) & 1 = 1
+                    AND {{p}}outbox_pattern_takes(m.type_pattern, g.message_type)
+                LIMIT 1) g
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name))),
+        '', '', '', false
+    FROM {{p}}outbox_move m
+    CROSS JOIN LATERAL (
+        SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,
+            (array_agg(n.destination_name ORDER BY n.step DESC))[1] AS destination_name
+        FROM {{p}}outbox_move n
+        WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.since IS NOT NULL) last
+$$;
+
+-- source: outbox/outbox_declare_build fa6ea1c0a5b3c9e4a267ce536c42c2a924ee3fcc6fbe0f452b8c5d0fba2c8149
+
+-- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
+    p_start_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    IF p_steps <> (SELECT count(m.since) FROM {{p}}outbox_move m WHERE m.step > 0) THEN RETURN false; END IF;
+    IF p_steps IS NOT NULL AND (p_declaration ->> 'namesakes')::bigint <> (
+            SELECT count(*)
+            FROM jsonb_to_recordset(p_declaration -> 'schedules') s (name text, type text)
+            JOIN {{p}}outbox_declared_schedule o ON o.name = s.name AND o.message_type <> s.type) THEN
+        RETURN false;
+    END IF;
+    INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
+    VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
+    ON CONFLICT (build) DO UPDATE
+    SET starts_until = excluded.starts_until;
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label, inbox)
+    SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label, coalesce(d.inbox, '')
+    FROM jsonb_to_recordset(p_declaration -> 'declared')
+        d (type text, name text, place text, lineage text, role text, move text, label text, inbox text)
+    ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, message_type, destinations, since)
+    SELECT p_build, s.name, s.cron, s.time_zone, s.type, s.destinations, clock_timestamp()
+    FROM jsonb_to_recordset(p_declaration -> 'schedules')
+        s (name text, cron text, time_zone text, type text, destinations text)
+    ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_move AS m (type_pattern, move, step, destination_name, places, shared, since)
+    SELECT s.type, s.move, s.step, s.name, s.places, s.shared,
+        CASE WHEN s.step = 0 THEN timestamptz 'epoch' WHEN s.begun THEN clock_timestamp() END
+    FROM jsonb_to_recordset(p_declaration -> 'steps')
+        s (type text, move text, step bigint, name text, places text, shared boolean, begun boolean)
+    ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
+    SET shared = m.shared OR excluded.shared, places = excluded.places;
+    WITH latest AS (
+        SELECT DISTINCT ON (k.type, k.name, k.place) k.*
+        FROM jsonb_to_recordset(p_declaration -> 'known')
+            k (type text, name text, place text, lineage text, role text, inbox text)
+    ), replaced AS (
+        UPDATE {{p}}outbox_known_handler k
+        SET is_latest = false
+        WHERE k.is_latest
+            AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
+            AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l)
+    )
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired)
+    SELECT l.type, l.name, l.place, true, l.lineage, l.inbox, l.role = 'retired'
+    FROM latest l
+    ON CONFLICT (type_pattern, name, place) DO UPDATE
+    SET is_latest = true, lineage = excluded.lineage, inbox = excluded.inbox, is_retired = excluded.is_retired;
+    UPDATE {{p}}outbox_known_handler k
+    SET ended_at = NULL, is_retired = false
+    FROM {{p}}outbox_known_as a
+    WHERE a.build = p_build AND a.role = 'listener' AND (k.ended_at IS NOT NULL OR k.is_retired)
+        AND (k.type_pattern, k.name, k.place) = (a.type_pattern, a.known_name, a.known_place);
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+    SELECT k.type, k.name, k.place, false, k.lineage
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)
+    ON CONFLICT DO NOTHING;
+    RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_declare_routes 325fa082d6619d7dd2266101099ba2d8b43417ccf95207cb30d9dd7c4d12dead
+
+-- The part of outbox_declare that only the owner may do. Without p_changes, it only restores routes that were removed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    missing jsonb;
+    route record;
+BEGIN
+    UPDATE {{p}}outbox_build b
+    SET changes_routes = true
+    WHERE b.build = p_build AND p_changes;
+    SELECT jsonb_agg(DISTINCT jsonb_build_object('type', w.type_pattern, 'name', w.destination_name,
+        'unwanted', h.unwanted))
+    INTO missing
+    FROM {{p}}outbox_route_wanted w
+    LEFT JOIN {{p}}outbox_route_history h USING (type_pattern, destination_name)
+    LEFT JOIN {{p}}outbox_route_named r USING (type_pattern, destination_name)
+    WHERE w.build = p_build AND r.destination IS NULL AND (p_changes OR h.unwanted IS NOT NULL);
+    IF missing IS NOT NULL THEN PERFORM {{p}}outbox_routes_add(missing); END IF;
+    -- A handler's next destination gets no messages yet, but its relay already serves it.
+    FOR route IN
+        SELECT DISTINCT ON (d.name) d.type_pattern, d.name
+        FROM {{p}}outbox_declared d
+        WHERE p_changes AND d.build = p_build AND d.role = 'handler'
+            AND d.name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type_pattern, route.name);
+        PERFORM {{p}}outbox_route_delete(route.type_pattern, route.name);
+    END LOOP;
+END
+$$;
+
 -- source: outbox/outbox_find_delivery 8c21d601424c1f0e14eedba0dfbf0e7a0d82011ad40d627fbede0bd5a7cf449e
 
 -- What this server has of a delivery that another run of it began. is_lost: the message or its lane's lease is missing.
@@ -472,7 +670,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_follow_builds ddf72d59ed022e1a1bd623333dba0a50d142c9b6b3889e9bbedf3e413b9e1b6b
+-- source: outbox/outbox_follow_builds 030ae630d827db5e7e2de0b0eab28aba002d3ff5529b04b60ae1a593af62424c
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
 -- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
@@ -493,20 +691,9 @@ BEGIN
     WITH gone AS (
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
-        RETURNING b.build, b.ended_at
+        RETURNING b.build
     ), unscheduled AS (
         DELETE FROM {{p}}outbox_declared_schedule s WHERE s.build IN (SELECT g.build FROM gone g)
-    ), remembered AS (
-        INSERT INTO {{p}}outbox_ended_listener
-            (type_pattern, destination_name, build, place, lineage, move, label, ended_at)
-        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
-            least(g.ended_at, statement_timestamp(), k.ended_at)
-        FROM gone g
-        JOIN {{p}}outbox_runs_at r ON r.build = g.build
-        LEFT JOIN {{p}}outbox_retiring k
-            ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
-        WHERE g.ended_at IS NOT NULL AND r.label IS NOT NULL
-        ON CONFLICT DO NOTHING
     )
     DELETE FROM {{p}}outbox_declared d
     WHERE d.build IN (SELECT g.build FROM gone g);
@@ -534,8 +721,8 @@ BEGIN
             WHERE (m.type_pattern, m.move, m.step, m.destination_name)
                 = (due.type_pattern, due.move, due.step, due.destination_name);
             -- The next build that starts there may already have another class for the listener.
-            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
-            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired')
+            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired, inbox)
+            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired'), max(d.inbox)
             FROM {{p}}outbox_declared d
             WHERE (d.type_pattern, d.move, d.name) = (due.type_pattern, due.move, due.destination_name)
                 AND d.label IS NOT NULL AND NOT EXISTS (
@@ -970,6 +1157,48 @@ BEGIN
         RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002';
     END IF;
     RETURN CASE WHEN is_installed THEN 'Installed' ELSE 'Removed' END;
+END
+$$;
+
+-- source: outbox/outbox_routes_add ebd723c48e2f2abd506b809f0a0e37a0e667820f2b0d1c6bc4075a5b6c1e0037
+
+-- Adds a declaration's routes. declarations.sql in sql/postgres/queries describes the argument. Each statement that
+-- changes routes rebuilds outbox_routing, so only the first route of a new destination has its own.
+CREATE OR REPLACE FUNCTION {{p}}outbox_routes_add(p_routes jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    route record;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    -- Routes to the present destinations come first, so that a new one cannot take their numbers.
+    INSERT INTO {{p}}outbox_route (type_pattern, destination)
+    SELECT r.type, t.destination
+    FROM jsonb_to_recordset(p_routes) r (type text, name text)
+    JOIN {{p}}outbox_destination t ON t.name = r.name
+    ON CONFLICT DO NOTHING;
+    FOR route IN
+        SELECT DISTINCT ON (r.name) r.type, r.name
+        FROM jsonb_to_recordset(p_routes) r (type text, name text)
+        WHERE r.name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+        ORDER BY r.name, r.type
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type, route.name);
+    END LOOP;
+    INSERT INTO {{p}}outbox_route (type_pattern, destination)
+    SELECT r.type, t.destination
+    FROM jsonb_to_recordset(p_routes) r (type text, name text)
+    JOIN {{p}}outbox_destination t ON t.name = r.name
+    ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name, unwanted)
+    SELECT r.type, r.name, r.unwanted IS TRUE
+    FROM jsonb_to_recordset(p_routes) r (type text, name text, unwanted boolean)
+    ON CONFLICT ON CONSTRAINT outbox_route_history_pkey DO UPDATE
+    SET unwanted = excluded.unwanted;
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+    SELECT r.type, r.name, r.place, true, r.place
+    FROM jsonb_to_recordset(p_routes) r (type text, name text, place text)
+    WHERE r.place IS NOT NULL AND NOT EXISTS (
+        SELECT FROM {{p}}outbox_known_handler k WHERE k.type_pattern = r.type AND k.name = r.name);
 END
 $$;
 

@@ -2,28 +2,38 @@
 
 -- name: declarations
 -- No locks. Reads the lanes of a move's destinations and their waiting messages by their primary keys.
-SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS NOT NULL,
+SELECT iif(h.unwanted AND (r.type_pattern IS NOT NULL OR EXISTS (
+        SELECT 1
+        FROM (
+            SELECT g.message_type
+            FROM {{p}}outbox_destination t
+            CROSS JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            CROSS JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id
+                AND g.aggregate_sequence >= l.head_sequence AND (g.destinations >> l.destination) & 1 = 1
+            WHERE t.name = h.destination_name
+            LIMIT 1000) sample
+        WHERE h.type_pattern = sample.message_type OR (substr(h.type_pattern, -1) = '*'
+            AND substr(sample.message_type, 1, length(h.type_pattern) - 1) || '*' = h.type_pattern))),
+        'leaving', 'route'),
+    h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS NOT NULL,
     EXISTS (SELECT 1 FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
     r.type_pattern IS NULL AND EXISTS (
         SELECT 1
         FROM {{p}}outbox_destination t
         JOIN {{p}}outbox_lane l ON l.destination = t.destination
         WHERE t.name = h.destination_name),
-    '', '', '', 0
+    '', ''
 FROM {{p}}outbox_route_history h
 LEFT JOIN {{p}}outbox_route_named r ON r.type_pattern = h.type_pattern AND r.destination_name = h.destination_name
 UNION ALL
 SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_us IS NULL,
-    k.lineage, k.inbox, k.digests, k.is_newest
+    k.lineage, k.inbox
 FROM {{p}}outbox_known_handler k
-UNION ALL
-SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0, b.lineage, '', '', 0
-FROM {{p}}outbox_debt b
 UNION ALL
 SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
     coalesce(b.starts_us, 0) > ?20
         OR EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND w.expected_us > ?20),
-    0, 0, '', '', '', 0
+    0, 0, '', ''
 FROM {{p}}outbox_declared_schedule s
 JOIN {{p}}outbox_build b ON b.build = s.build
 UNION ALL
@@ -49,7 +59,7 @@ SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.s
                     AND (g.destinations >> l.destination) & 1 = 1
                     AND (m.type_pattern = g.message_type OR (substr(m.type_pattern, -1) = '*'
                         AND substr(g.message_type, 1, length(m.type_pattern) - 1) || '*' = m.type_pattern))))),
-    '', '', '', 0
+    '', ''
 FROM {{p}}outbox_move m
 JOIN (
     SELECT n.type_pattern, n.move, max(n.since_us) + ?1 * 1000 AS settled_us
@@ -69,10 +79,10 @@ INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
 ON CONFLICT (build) DO UPDATE
 SET starts_us = excluded.starts_us;
-INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label)
+INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label, inbox)
 SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), json_extract(d.value, '$.place'),
     json_extract(d.value, '$.lineage'), json_extract(d.value, '$.role'), json_extract(d.value, '$.move'),
-    json_extract(d.value, '$.label')
+    json_extract(d.value, '$.label'), json_extract(d.value, '$.inbox')
 FROM json_each(?2, '$.declared') d
 WHERE true
 ON CONFLICT DO NOTHING;
@@ -82,13 +92,6 @@ SELECT ?1, json_extract(s.value, '$.name'), json_extract(s.value, '$.cron'), jso
 FROM json_each(?2, '$.schedules') s
 WHERE true
 ON CONFLICT DO NOTHING;
-UPDATE {{p}}outbox_declared AS d
-SET move = (
-    SELECT m.move
-    FROM {{p}}outbox_move m
-    JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move
-    WHERE m.type_pattern = d.type_pattern AND m.destination_name = d.name AND c.destination_name <> d.name)
-WHERE ?3 IS NULL AND d.build = ?1 AND d.move IS NULL AND d.role = 'handler';
 INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since_us)
 SELECT json_extract(s.value, '$.type'), json_extract(s.value, '$.move'), json_extract(s.value, '$.step'),
     json_extract(s.value, '$.name'), json_extract(s.value, '$.places'), json_extract(s.value, '$.shared'),
@@ -97,16 +100,6 @@ FROM json_each(?2, '$.steps') s
 WHERE true
 ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
 SET shared = shared OR excluded.shared, places = excluded.places;
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired, ended_us)
-SELECT k.type_pattern, k.name, k.lineage || '''', 0, k.lineage, k.inbox, k.is_retired, k.ended_us
-FROM json_each(?2, '$.known') n
-CROSS JOIN {{p}}outbox_known_handler k ON k.type_pattern = json_extract(n.value, '$.type')
-    AND k.name = json_extract(n.value, '$.name') AND k.place = json_extract(n.value, '$.place')
-WHERE k.lineage <> json_extract(n.value, '$.lineage') AND NOT EXISTS (
-    SELECT 1
-    FROM {{p}}outbox_known_handler o
-    WHERE (o.type_pattern, o.name, o.lineage) = (k.type_pattern, k.name, k.lineage) AND o.place <> k.place)
-ON CONFLICT DO NOTHING;
 UPDATE {{p}}outbox_known_handler
 SET is_latest = 0
 WHERE (type_pattern, name) IN (
@@ -130,22 +123,6 @@ SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_ex
 FROM json_each(?2, '$.former') k
 WHERE true
 ON CONFLICT DO NOTHING;
-WITH given AS MATERIALIZED (
-    SELECT k.type_pattern, k.name, k.place, json_extract(g.value, '$.lineage') AS lineage,
-        json_extract(g.value, '$.digest') AS digest, instr(k.digests, json_extract(g.value, '$.digest')) = 0 AS is_new
-    FROM json_each(?2, '$.digests') g
-    CROSS JOIN {{p}}outbox_known_handler k ON k.type_pattern = json_extract(g.value, '$.type')
-        AND k.name = json_extract(g.value, '$.name') AND k.place = json_extract(g.value, '$.place')
-)
-UPDATE {{p}}outbox_known_handler AS k
-SET is_newest = (k.type_pattern, k.name, k.place, k.lineage) IN (
-        SELECT g.type_pattern, g.name, g.place, g.lineage FROM given g),
-    digests = substr(coalesce((
-        SELECT min(g.digest || coalesce(nullif(g.lineage, g.place), '') || char(10))
-        FROM given g
-        WHERE g.is_new AND (g.type_pattern, g.name, g.place) = (k.type_pattern, k.name, k.place)), '')
-        || k.digests, 1, 4096)
-WHERE (k.type_pattern, k.name) IN (SELECT g.type_pattern, g.name FROM given g WHERE g.is_new);
 -- A restored route stays unwanted, so it does not go through the view.
 INSERT INTO {{p}}outbox_route (type_pattern, destination)
 SELECT w.type_pattern, t.destination
@@ -187,18 +164,22 @@ WHERE json_extract(?2, '$.routes') = 'change' AND d.build = ?1 AND d.role = 'han
 DELETE FROM {{p}}outbox_route WHERE type_pattern = char(1);
 DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 
+-- name: routes_add
+-- Under the write lock.
+INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
+SELECT json_extract(r.value, '$.type'), json_extract(r.value, '$.name')
+FROM json_each(?1) r;
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+SELECT r.type_pattern, r.name, r.place, 1, r.place
+FROM (
+    SELECT json_extract(j.value, '$.type') AS type_pattern, json_extract(j.value, '$.name') AS name,
+        json_extract(j.value, '$.place') AS place
+    FROM json_each(?1) j) r
+WHERE r.place IS NOT NULL AND NOT EXISTS (
+    SELECT 1 FROM {{p}}outbox_known_handler k WHERE k.type_pattern = r.type_pattern AND k.name = r.name);
+
 -- name: follow_builds
 -- Under the write lock, on the same tables.
-INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, lineage, move, label, ended_us)
-SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
-    min(b.ended_us, coalesce(k.ended_us, ?20))
-FROM {{p}}outbox_build b
-JOIN {{p}}outbox_runs_at r ON r.build = b.build
-LEFT JOIN {{p}}outbox_retiring k
-    ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
-WHERE b.ended_us IS NOT NULL AND r.label IS NOT NULL AND coalesce(b.starts_us, 0) <= ?20
-    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20))
-ON CONFLICT DO NOTHING;
 DELETE FROM {{p}}outbox_build AS b
 WHERE coalesce(b.starts_us, 0) <= ?20
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20));
@@ -219,8 +200,8 @@ WHERE NOT EXISTS (
 INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
 SELECT d.type_pattern, d.destination_name
 FROM {{p}}outbox_move_due d;
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
-SELECT d.type_pattern, d.name, min(d.place), 1, d.lineage, min(d.role) = 'retired'
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired, inbox)
+SELECT d.type_pattern, d.name, min(d.place), 1, d.lineage, min(d.role) = 'retired', max(d.inbox)
 FROM {{p}}outbox_move_due m
 JOIN {{p}}outbox_declared d ON d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name
 WHERE d.label IS NOT NULL AND NOT EXISTS (
@@ -233,32 +214,6 @@ UPDATE {{p}}outbox_move
 SET since_us = ?20 + 1
 WHERE (type_pattern, move, step, destination_name) IN (
     SELECT d.type_pattern, d.move, d.step, d.destination_name FROM {{p}}outbox_move_due d);
-INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, lineage, until_us)
-SELECT d.type_pattern, d.destination_name, d.shared_name, d.move, d.place, d.lineage, d.until_us
-FROM {{p}}outbox_debt_due d
-WHERE true
-ON CONFLICT (type_pattern, destination_name) DO UPDATE
-SET move = excluded.move, place = excluded.place, until_us = excluded.until_us;
-INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since_us)
-SELECT d.type_pattern, d.move, coalesce(c.step, -1) + 2 * d.number - s.is_own,
-    iif(s.is_own, d.destination_name, coalesce(c.destination_name, d.shared_name)),
-    iif(s.is_own, '', d.lineage || char(10)),
-    NOT s.is_own AND (m.shared IS NOT 0 OR c.destination_name = d.shared_name), iif(s.is_own, 0, ?20 + 1)
-FROM (SELECT o.*, row_number() OVER (PARTITION BY o.type_pattern, o.move) AS number FROM {{p}}outbox_debt_due o) d
-CROSS JOIN (SELECT 0 AS is_own UNION ALL SELECT 1) s
-LEFT JOIN {{p}}outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move
-LEFT JOIN {{p}}outbox_move m
-    ON (m.type_pattern, m.move, m.step, m.destination_name) = (c.type_pattern, c.move, c.step, c.destination_name);
-UPDATE {{p}}outbox_build AS b
-SET ended_us = h.ended_us
-FROM {{p}}outbox_build_heir h
-WHERE b.build = h.build AND coalesce(b.ended_us, 0) < h.ended_us;
-DELETE FROM {{p}}outbox_ended_listener AS e
-WHERE (e.type_pattern, e.destination_name) IN (SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
-    OR NOT EXISTS (
-        SELECT 1
-        FROM {{p}}outbox_lane l
-        WHERE l.destination = (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = e.destination_name));
 DELETE FROM {{p}}outbox_debt
 WHERE (type_pattern, destination_name) IN (SELECT p.type_pattern, p.destination_name FROM {{p}}outbox_debt_paid p);
 -- A destination is made with a route that no type can have, and only while a number is free.

@@ -25,7 +25,7 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
         .from = trilha_job_text(&given[i], "handlers.from"),
         .former_place = trilha_job_text(&given[i], "handlers.formerPlace"),
         .inbox = trilha_job_text(&given[i], "handlers.inbox"),
-        .fingerprint = trilha_job_text(&given[i], "handlers.fingerprint")};
+        .other_inboxes = trilha_job_text(&given[i], "handlers.otherInboxes")};
     (void)trilha_error_copy(&job->invalid, &given[i].invalid);
   }
   *ret = (trilha_declaration){
@@ -60,6 +60,7 @@ static void placement_members(trilha_buffer *out, const trilha_placement *placem
   trilha_json_close_array(out);
   trilha_json_put_text(out, "firstName", placement->first_name);
   trilha_json_put_text(out, "move", placement->move);
+  trilha_json_put_text(out, "formerInbox", placement->former_inbox);
   trilha_json_put_string(out, "past", past_names[placement->past]);
 }
 
@@ -101,7 +102,7 @@ const trilha_job_kind trilha_declare_jobs[] = {
     {"declareHandlers", declare_handlers,
      .arguments = TRILHA_JOB_OUTBOX "handlers handlers.role handlers.type handlers.name handlers.place "
                                     "handlers.formerly handlers.from handlers.formerPlace handlers.inbox "
-                                    "handlers.fingerprint routes onlyEnqueues dryRun formerLine "
+                                    "handlers.otherInboxes routes onlyEnqueues dryRun formerLine "
                                     "schedules schedules.name schedules.cron schedules.timeZone schedules.type",
      .without_log = true},
     {0},

@@ -7,7 +7,6 @@
 #include "store/operator.h"
 
 enum { TRIES_MAX = 8 };
-enum { LABEL_WORDS_MAX = 31 }; /* bytes; with its digest, after 24 of the shared name, it fits a destination's 63 */
 
 const char *const trilha_role_names[TRILHA_ROLE_COUNT] = {"handler", "listener", "retired", "route", "owner", "other"};
 const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT] = {"change", "restore", "keep"};
@@ -102,16 +101,16 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
     for (size_t i = 0; i < count; i++) is_new &= !trilha_text_equal(names[i], step->name);
     if (is_new) names[count++] = step->name;
   }
-  p->result->placements[index] = (trilha_placement){names, count, first != NULL ? first->name : item->name,
-                                                    move != NULL && !over ? move->id : (trilha_text){0}};
-  return TRILHA_OK;
+  trilha_placement *placement = &p->result->placements[index];
+  *placement = (trilha_placement){names, count, first != NULL ? first->name : item->name,
+                                  move != NULL && !over ? move->id : (trilha_text){0}};
+  return trilha_handler_inbox_follow(p->declaration, &p->history, item, over ? NULL : move, placement, err);
 }
 
 /* It also requests backfills, which must come before the routes. */
 static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
   if (status == TRILHA_OK) status = trilha_declared_schedules_check(p->declaration, &p->history, &p->namesakes, err);
-  if (status == TRILHA_OK) status = trilha_handler_digests_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_lineages_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
   for (size_t i = 0; status == TRILHA_OK && i < p->declaration->count; i++)
@@ -133,38 +132,14 @@ static void handler_members(trilha_buffer *out, const trilha_declared *item, tri
   trilha_json_put_text(out, "place", or_empty(item->place));
   trilha_json_put_text(out, "lineage", or_empty(item->lineage));
   trilha_json_put_string(out, "role", trilha_role_names[item->is_retiring ? TRILHA_ROLE_RETIRED : item->role]);
-}
-
-static void known_members(trilha_buffer *out, const trilha_declared *item) {
-  handler_members(out, item, item->name);
   trilha_json_put_text(out, "inbox", or_empty(item->inbox));
-}
-
-/* Ends the name of a destination of the listener's own: Shop.SendMail gives "send-mail-" and a digest. */
-static void put_label(trilha_buffer *out, const trilha_declared *item) {
-  TRILHA_BUFFER_SCOPED whole = {0}, label = {0};
-  bool was_lower = false;
-  for (const char *c = item->lineage.data; c < item->lineage.data + item->lineage.size && *c != '`'; c++) {
-    const bool is_upper = *c >= 'A' && *c <= 'Z', is_lower = (*c >= 'a' && *c <= 'z') || (*c >= '0' && *c <= '9');
-    if (*c == '.' || *c == '+') trilha_buffer_clear(&label);
-    if (is_upper && was_lower && label.size < LABEL_WORDS_MAX - 1) trilha_buffer_add_char(&label, '-');
-    if ((is_upper || is_lower) && label.size < LABEL_WORDS_MAX)
-      trilha_buffer_add_char(&label, (char)(is_upper ? *c - 'A' + 'a' : *c));
-    was_lower = is_lower;
-  }
-  unsigned char digest[TRILHA_SHA256_SIZE];
-  trilha_buffer_add_format(&whole, "%.*s %.*s", (int)item->name.size, item->name.data, (int)item->lineage.size,
-                           item->lineage.data);
-  trilha_sha256(trilha_buffer_text(&whole), digest);
-  trilha_buffer_add_format(&label, "-%02x%02x%02x", digest[0], digest[1], digest[2]);
-  if (whole.failed != TRILHA_OK || label.failed != TRILHA_OK) out->failed = TRILHA_NO_MEMORY;
-  trilha_json_put_text(out, "label", trilha_buffer_text(&label));
 }
 
 static void declared_members(trilha_buffer *out, const trilha_declared *item, trilha_text name, trilha_text move) {
   handler_members(out, item, name);
   trilha_json_put_text(out, "move", move);
-  if (item->role == TRILHA_ROLE_LISTENER && item->place.size > 0) put_label(out, item);
+  /* A label marks a class that may share its name, and so retires without removing the route. */
+  if (item->role == TRILHA_ROLE_LISTENER && item->place.size > 0) trilha_json_put_string(out, "label", "");
 }
 
 static void step_members(trilha_buffer *out, const trilha_move *move, const trilha_move_step *step) {
@@ -226,7 +201,7 @@ static void write_known(const plan *p, trilha_buffer *out) {
     const trilha_declared *item = &p->declaration->items[i];
     if (!trilha_role_is_run(item->role) || item->place.size == 0) continue;
     if (item->role == TRILHA_ROLE_RETIRED && !is_known(p, item)) continue;
-    if (has_arrived(p, i)) TRILHA_JSON_PUT_OBJECT(out, known_members, item);
+    if (has_arrived(p, i)) TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->name);
   }
   trilha_json_close_array(out);
 }
@@ -254,19 +229,6 @@ static void write_former(const plan *p, trilha_buffer *out) {
   trilha_json_close_array(out);
 }
 
-static void digest_members(trilha_buffer *out, const trilha_declared *item, trilha_text name) {
-  handler_members(out, item, name);
-  trilha_json_put_text(out, "digest", item->digest);
-}
-
-static void write_digests(const plan *p, trilha_buffer *out) {
-  trilha_json_open_array(out, "digests");
-  for (size_t i = 0; i < p->declaration->count; i++)
-    if (trilha_declared_is_listener(&p->items[i]) && p->items[i].place.size > 0)
-      TRILHA_JSON_PUT_OBJECT(out, digest_members, &p->items[i], current_name(p, i));
-  trilha_json_close_array(out);
-}
-
 static trilha_status require_stored(void *user, const trilha_sql_declare_row *row, trilha_error *err) {
   *(bool *)user = !row->is_stored;
   if (row->is_stored) return TRILHA_OK;
@@ -287,7 +249,6 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   write_steps(p, &out);
   write_known(p, &out);
   write_former(p, &out);
-  write_digests(p, &out);
   trilha_json_close(&out);
   const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_buffer_text(&out)) : NULL;
   if (kept == NULL) return trilha_error_no_memory(err);
@@ -354,5 +315,7 @@ trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declarat
   if (status == TRILHA_OK) status = trilha_declared_routes_check(outbox, &copy, &p.history, ret_result, &own);
   if (status == TRILHA_OK) status = trilha_declared_schedules_list(&p.history, ret_result, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
-  return strcmp(own.code, "DESTINATIONS_MAX") == 0 ? refuse_destination(&p, error) : trilha_error_copy(error, &own);
+  /* PostgreSQL reports the limit with the SQLSTATE of a refused message. */
+  const bool is_full = strcmp(own.code, "DESTINATIONS_MAX") == 0 || strcmp(own.code, "MESSAGE_REFUSED") == 0;
+  return is_full ? refuse_destination(&p, error) : trilha_error_copy(error, &own);
 }

@@ -1,5 +1,7 @@
 /* outbox/declare: a process declares its routes and handlers, and the outbox follows the processes that are alive.
  *
+ * A handler is a message type and a name, which is its destination. A message runs the code of the build that takes it.
+ *
  * Adding a route is immediate. A route goes when a process or a migration has asked for that, and no live build wants
  * it. A build is live from its declaration until its last worker ends or stays silent.
  *
@@ -40,13 +42,10 @@ typedef struct trilha_declared {
   trilha_text formerly; /* the handler's previous name; may be absent */
   trilha_text from;     /* "start" or an ISO-8601 time: a new handler also gets stored messages; may be absent */
   /* Of a listener; each may be absent. */
-  trilha_text former_place; /* its previous place, if that cannot be told from the others' */
-  trilha_text inbox;        /* the module with whose inbox it commits */
-  trilha_text fingerprint;  /* differs whenever its code was compiled from other sources */
-  /* The declaration sets these in its own copy. */
-  trilha_text lineage;      /* the first place of a listener, and the place of any other item */
-  trilha_text digest;       /* of a listener, as in handler_digests.c */
-  trilha_text past_lineage; /* what it had when the same code ran here; absent in a new build */
+  trilha_text former_place;  /* its previous place, which only a class that moves or retires may need */
+  trilha_text inbox;         /* the module with whose inbox it commits */
+  trilha_text other_inboxes; /* the modules whose inboxes its transaction can also write, one a line */
+  trilha_text lineage;       /* set by the declaration: a listener's first place, and the place of any other item */
 } trilha_declared;
 
 typedef struct trilha_declaration {
@@ -71,8 +70,9 @@ typedef enum trilha_past {
 typedef struct trilha_placement {
   const trilha_text *runs_at;
   size_t count;
-  trilha_text first_name; /* the key of its inbox rows, if each handler has its own */
-  trilha_text move;       /* identifies its move among those of its type; absent if it runs only under its name */
+  trilha_text first_name;   /* the key of its inbox rows, if each handler has its own */
+  trilha_text move;         /* identifies its move among those of its type; absent if it runs only under its name */
+  trilha_text former_inbox; /* the module that it has left in that move, whose inbox still counts; may be absent */
   trilha_past past;
 } trilha_placement;
 

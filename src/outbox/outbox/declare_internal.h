@@ -6,19 +6,21 @@
 #include "outbox/declare.h"
 #include "outbox/outbox.h"
 
+#define TRILHA_SHOWN(text) (int)(text).size, (text).data
+
 /* A route that the outbox has, or once had. */
 typedef struct trilha_past_route {
   struct trilha_past_route *next;
   trilha_text type_pattern, name;
   bool is_installed, has_lanes;
   bool was_served; /* a relay has run for its destination */
+  bool is_leaving; /* a migration has removed it, but a live build keeps it or its messages still wait */
 } trilha_past_route;
 
 typedef struct trilha_known_handler {
   struct trilha_known_handler *next;
-  trilha_text type_pattern, name, place, lineage, inbox, digests;
+  trilha_text type_pattern, name, place, lineage, inbox;
   bool is_latest, is_retired;
-  bool is_newest;  /* the last new build had it, whatever a rollback has started since */
   bool is_running; /* no build has yet served its destination without it */
 } trilha_known_handler;
 
@@ -27,6 +29,7 @@ typedef struct trilha_move_step {
   int64_t number;
   trilha_text name, places; /* the handler's lineages, each followed by a line feed */
   bool has_begun, is_shared, has_work;
+  bool is_new; /* this declaration adds it */
 } trilha_move_step;
 
 typedef struct trilha_move {
@@ -34,12 +37,6 @@ typedef struct trilha_move {
   trilha_text type_pattern, id;
   trilha_move_step *steps; /* the first has always begun */
 } trilha_move;
-
-/* A handler is owed messages of a destination that it shares. */
-typedef struct trilha_debt {
-  struct trilha_debt *next;
-  trilha_text type_pattern, lineage;
-} trilha_debt;
 
 /* One build's declaration of a schedule. */
 typedef struct trilha_stored_schedule {
@@ -54,7 +51,6 @@ typedef struct trilha_handler_history {
   trilha_past_route *routes;
   trilha_known_handler *known;
   trilha_move *moves;
-  trilha_debt *debts;
   trilha_stored_schedule *schedules;
   int64_t begun_steps; /* without each move's first */
 } trilha_handler_history;
@@ -66,6 +62,13 @@ trilha_status trilha_handler_history_read(trilha_outbox *outbox, trilha_arena *a
 const trilha_past_route *trilha_past_route_of(const trilha_handler_history *history, trilha_text type_pattern,
                                               trilha_text name);
 bool trilha_route_is_installed(const trilha_handler_history *history, trilha_text type_pattern, trilha_text name);
+bool trilha_route_gets_or_has_messages(const trilha_handler_history *history, trilha_text type_pattern,
+                                       trilha_text name);
+/* Whether it had the item's type, at the item's name or former name. */
+bool trilha_known_is_at(const trilha_known_handler *known, const trilha_declared *item);
+/* `lines` has a line feed after each. */
+bool trilha_lines_have(trilha_text lines, trilha_text line);
+bool trilha_move_has(const trilha_move *move, trilha_text lineage);
 /* Whether every type of `inner` is one of `outer`. */
 bool trilha_pattern_covers(trilha_text outer, trilha_text inner);
 /* The step that gets the new messages. */
@@ -73,18 +76,23 @@ trilha_move_step *trilha_move_current(const trilha_move *move);
 /* The last step of that name, or NULL. */
 trilha_move_step *trilha_move_step_named(const trilha_move *move, trilha_text name);
 
-/* handler_digests.c: sets each listener's digest and past lineage, and completes the known handlers. */
-trilha_status trilha_handler_digests_find(trilha_declared *items, size_t count, trilha_handler_history *history,
-                                          trilha_error *err) TRILHA_MUST_USE;
-
-/* handler_lineage.c: sets each item's lineage, or refuses the declaration. */
+/* handler_lineage.c: sets each item's lineage. */
 trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count, const trilha_handler_history *history,
                                            trilha_error *err) TRILHA_MUST_USE;
+/* Refuses a class that may be a moving or retiring one under another name. `moves` are the stored ones of each item. */
+trilha_status trilha_handler_lineages_check(const trilha_declaration *declaration,
+                                            const trilha_handler_history *history, trilha_move *const *moves,
+                                            trilha_error *err) TRILHA_MUST_USE;
+bool trilha_lineage_is_declared(const trilha_declared *items, size_t count, const trilha_known_handler *known);
 
 /* handler_moves.c: finds each item's move, or NULL. It adds new moves and steps to `history`, and stores nothing. */
 trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,
                                         trilha_move **ret_moves, trilha_error *err) TRILHA_MUST_USE;
-bool trilha_move_has(const trilha_move *move, trilha_text lineage);
+
+/* handler_inboxes.c: sets the placement's former inbox, or refuses the item. `move` is NULL once it has ended. */
+trilha_status trilha_handler_inbox_follow(const trilha_declaration *declaration, const trilha_handler_history *history,
+                                          const trilha_declared *item, const trilha_move *move,
+                                          trilha_placement *placement, trilha_error *err) TRILHA_MUST_USE;
 
 /* declared_routes.c: lists the result's missing and surplus routes, and adds the missing ones if the policy allows. */
 trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,

@@ -1,6 +1,8 @@
 /* outbox/declared_routes: compares the installed routes with those of a declaration. */
 #include "base/error.h"
+#include "json/object.h"
 #include "outbox/declare_internal.h"
+#include "store/operator.h"
 
 typedef struct comparison {
   const trilha_declaration *declaration;
@@ -63,17 +65,37 @@ static bool is_surplus(const comparison *c, const trilha_past_route *route) {
   return asked;
 }
 
-/* A process that only enqueues has stored no build, so this adds its routes. For others it shows why they could not. */
-static trilha_status add_missing(trilha_outbox *outbox, trilha_declared_result *result, trilha_error *err) {
-  for (const trilha_route_name *r = result->missing; r < result->missing + result->missing_count; r++) {
-    trilha_error own = {0};
-    if (trilha_outbox_route_add(outbox, r->type_pattern, r->destination, &own) == TRILHA_OK) continue;
-    trilha_error_while(&own, "adding a route; the outbox's owner can run `trilha outbox route '%.*s' %.*s`",
-                       (int)r->type_pattern.size, r->type_pattern.data, (int)r->destination.size, r->destination.data);
-    return trilha_error_copy(err, &own);
+/* With the place of a handler that gets its messages there, so that the outbox notices if that handler is renamed. */
+static void route_members(trilha_buffer *out, const comparison *c, const trilha_route_name *route) {
+  trilha_text place = {0};
+  for (size_t i = 0; i < c->declaration->count; i++) {
+    const trilha_declared *item = &c->declaration->items[i];
+    if (item->role == TRILHA_ROLE_HANDLER && item->place.size > 0 && move_of(c, i) == NULL &&
+        trilha_text_equal(item->name, route->destination) && trilha_text_equal(item->type_pattern, route->type_pattern))
+      place = item->place;
   }
-  result->missing_count = 0;
-  return TRILHA_OK;
+  trilha_json_put_text(out, "type", route->type_pattern);
+  trilha_json_put_text(out, "name", route->destination);
+  trilha_json_put_text(out, "place", place);
+}
+
+/* A process that only enqueues has stored no build, so this adds its routes. For others it shows why they could not. */
+static trilha_status add_missing(trilha_outbox *outbox, const comparison *c, trilha_error *err) {
+  const trilha_route_name *first = c->result->missing;
+  TRILHA_BUFFER_SCOPED routes = {0};
+  trilha_buffer_add_char(&routes, '[');
+  for (size_t i = 0; i < c->result->missing_count; i++) TRILHA_JSON_PUT_OBJECT(&routes, route_members, c, first + i);
+  trilha_buffer_add_char(&routes, ']');
+  if (routes.failed != TRILHA_OK) return trilha_error_no_memory(err);
+  const trilha_sql_routes_add_params params = {.routes = trilha_buffer_text(&routes)};
+  trilha_error own = {0};
+  if (trilha_statement_on_outbox(outbox->store, trilha_sql_routes_add(&params), &own) == TRILHA_OK) {
+    c->result->missing_count = 0;
+    return TRILHA_OK;
+  }
+  trilha_error_while(&own, "adding a route; the outbox's owner can run `trilha outbox route '%.*s' %.*s`",
+                     TRILHA_SHOWN(first->type_pattern), TRILHA_SHOWN(first->destination));
+  return trilha_error_copy(err, &own);
 }
 
 trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,
@@ -93,5 +115,5 @@ trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_d
     if (declaration->routes == TRILHA_ROUTES_KEEP && r->is_installed && is_surplus(&c, r))
       result->surplus[result->surplus_count++] = (trilha_route_name){r->type_pattern, r->name};
   const bool adds = declaration->routes == TRILHA_ROUTES_CHANGE && !declaration->dry_run;
-  return adds ? add_missing(outbox, result, err) : TRILHA_OK;
+  return adds && result->missing_count > 0 ? add_missing(outbox, &c, err) : TRILHA_OK;
 }

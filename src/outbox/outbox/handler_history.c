@@ -17,7 +17,8 @@ static trilha_status add_step(trilha_handler_history *h, const trilha_sql_declar
   trilha_move_step **end = &move->steps;
   while (*end != NULL) end = &(*end)->next;
   if ((*end = trilha_arena_alloc(h->arena, sizeof **end)) == NULL) return trilha_error_no_memory(err);
-  **end = (trilha_move_step){NULL, row->step, row->name, row->place, row->is_active, row->is_shared, row->has_work};
+  **end =
+      (trilha_move_step){NULL, row->step, row->name, row->place, row->is_active, row->is_shared, row->has_work, false};
   h->begun_steps += row->is_active && row->step > 0;
   return TRILHA_OK;
 }
@@ -27,13 +28,6 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
   trilha_sql_declarations_row row = *borrowed;
   if (!trilha_sql_declarations_keep(&row, h->arena)) return trilha_error_no_memory(err);
   if (trilha_text_is(row.kind, "step")) return add_step(h, &row, err);
-  if (trilha_text_is(row.kind, "debt")) {
-    trilha_debt *debt = trilha_arena_alloc(h->arena, sizeof *debt);
-    if (debt == NULL) return trilha_error_no_memory(err);
-    *debt = (trilha_debt){h->debts, row.type_pattern, row.lineage};
-    h->debts = debt;
-    return TRILHA_OK;
-  }
   if (trilha_text_is(row.kind, "schedule")) {
     trilha_stored_schedule *schedule = trilha_arena_alloc(h->arena, sizeof *schedule);
     if (schedule == NULL) return trilha_error_no_memory(err);
@@ -50,8 +44,6 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
                                     .place = row.place,
                                     .lineage = row.lineage,
                                     .inbox = row.inbox,
-                                    .digests = row.digests,
-                                    .is_newest = row.is_newest,
                                     .is_latest = row.is_active,
                                     .is_retired = row.is_shared,
                                     .is_running = row.has_work};
@@ -60,7 +52,13 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
   }
   trilha_past_route *route = trilha_arena_alloc(h->arena, sizeof *route);
   if (route == NULL) return trilha_error_no_memory(err);
-  *route = (trilha_past_route){h->routes, row.type_pattern, row.name, row.is_active, row.has_work, row.is_shared};
+  *route = (trilha_past_route){h->routes,
+                               row.type_pattern,
+                               row.name,
+                               row.is_active,
+                               row.has_work,
+                               row.is_shared,
+                               trilha_text_is(row.kind, "leaving")};
   h->routes = route;
   return TRILHA_OK;
 }
@@ -83,6 +81,32 @@ const trilha_past_route *trilha_past_route_of(const trilha_handler_history *hist
 bool trilha_route_is_installed(const trilha_handler_history *history, trilha_text type_pattern, trilha_text name) {
   const trilha_past_route *route = trilha_past_route_of(history, type_pattern, name);
   return route != NULL && route->is_installed;
+}
+
+bool trilha_route_gets_or_has_messages(const trilha_handler_history *history, trilha_text type_pattern,
+                                       trilha_text name) {
+  const trilha_past_route *route = trilha_past_route_of(history, type_pattern, name);
+  return route != NULL && (route->is_installed || route->has_lanes);
+}
+
+bool trilha_known_is_at(const trilha_known_handler *known, const trilha_declared *item) {
+  return trilha_text_equal(known->type_pattern, item->type_pattern) &&
+         (trilha_text_equal(known->name, item->name) || trilha_text_equal(known->name, item->formerly));
+}
+
+bool trilha_lines_have(trilha_text lines, trilha_text line) {
+  for (const char *end; line.size > 0 && lines.size > 0 && (end = trilha_text_find(lines, '\n')) != NULL;) {
+    const size_t size = (size_t)(end - lines.data);
+    if (trilha_text_equal((trilha_text){lines.data, size}, line)) return true;
+    lines = (trilha_text){end + 1, lines.size - size - 1};
+  }
+  return false;
+}
+
+bool trilha_move_has(const trilha_move *move, trilha_text lineage) {
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
+    if (trilha_lines_have(step->places, lineage)) return true;
+  return false;
 }
 
 bool trilha_pattern_covers(trilha_text outer, trilha_text inner) {

@@ -1,7 +1,7 @@
 /* outbox/handler_moves: tells which declared handlers have moved or are moving, and refuses an unnamed rename.
  *
  * A handler belongs to a stored move if its name is one of the move's steps. That is how a rolled-back build finds it.
- * Lineages (handler_lineage.c) only decide between the handlers of one type at one destination, and reveal a rename. */
+ * Lineages (handler_lineage.c) only decide between the classes that share a name, and reveal an unnamed move. */
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -12,8 +12,6 @@ typedef struct matching {
   trilha_move **moves; /* of each item */
   trilha_error *err;
 } matching;
-
-#define SHOWN(text) (int)(text).size, (text).data
 
 static bool handles_at(const trilha_declared *item, trilha_text type_pattern, trilha_text name) {
   return trilha_role_handles(item->role) && trilha_text_equal(item->name, name) &&
@@ -50,11 +48,6 @@ static bool was_declared(const matching *m, const trilha_declared *item, trilha_
   return known_as(m, item, name) != NULL;
 }
 
-static bool gets_or_has_messages(const matching *m, trilha_text type_pattern, trilha_text name) {
-  const trilha_past_route *route = trilha_past_route_of(m->history, type_pattern, name);
-  return route != NULL && (route->is_installed || route->has_lanes);
-}
-
 /* Whether each handler of the item's type has its own destination, and so its own inbox rows. */
 static bool is_alone(const trilha_declared *item) {
   return item->role != TRILHA_ROLE_LISTENER;
@@ -66,23 +59,8 @@ static trilha_text label(const trilha_declared *item) {
 
 /* --- places ------------------------------------------------------------------------------------------------------- */
 
-static bool lists(trilha_text places, trilha_text place) {
-  for (const char *end; place.size > 0 && (end = trilha_text_find(places, '\n')) != NULL;) {
-    const size_t size = (size_t)(end - places.data);
-    if (trilha_text_equal((trilha_text){places.data, size}, place)) return true;
-    places = (trilha_text){end + 1, places.size - size - 1};
-  }
-  return false;
-}
-
-bool trilha_move_has(const trilha_move *move, trilha_text lineage) {
-  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
-    if (lists(step->places, lineage)) return true;
-  return false;
-}
-
 static trilha_status add_place(const matching *m, trilha_move_step *step, trilha_text place) {
-  if (place.size == 0 || lists(step->places, place)) return TRILHA_OK;
+  if (place.size == 0 || trilha_lines_have(step->places, place)) return TRILHA_OK;
   const size_t size = step->places.size + place.size + 1;
   char *places = trilha_arena_alloc(m->history->arena, size);
   if (places == NULL) return trilha_error_no_memory(m->err);
@@ -133,13 +111,14 @@ static trilha_text predecessor(const matching *m, const trilha_declared *item) {
   for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
     const trilha_text name = trilha_move_current(move)->name;
     if (trilha_text_equal(move->type_pattern, item->type_pattern) && trilha_move_has(move, item->lineage) &&
-        !trilha_text_equal(name, item->name) && gets_or_has_messages(m, item->type_pattern, name))
+        !trilha_text_equal(name, item->name) && trilha_route_gets_or_has_messages(m->history, item->type_pattern, name))
       return name;
   }
   trilha_text found = {0};
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
     if (k->is_latest && trilha_text_equal(k->lineage, item->lineage) &&
-        trilha_text_equal(k->type_pattern, item->type_pattern) && gets_or_has_messages(m, k->type_pattern, k->name) &&
+        trilha_text_equal(k->type_pattern, item->type_pattern) &&
+        trilha_route_gets_or_has_messages(m->history, k->type_pattern, k->name) &&
         (found.size == 0 || count_declared(m, k->type_pattern, k->name) == 0))
       found = k->name;
   return found;
@@ -184,7 +163,7 @@ static trilha_text rolled_back_from(const matching *m, const trilha_declared *it
       continue;
     for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
       if (k->is_latest && trilha_text_equal(k->lineage, line->lineage) && trilha_text_equal(k->type_pattern, type) &&
-          gets_or_has_messages(m, type, k->name) && count_declared(m, type, k->name) == 0)
+          trilha_route_gets_or_has_messages(m->history, type, k->name) && count_declared(m, type, k->name) == 0)
         return k->name;
   }
   return (trilha_text){0};
@@ -223,21 +202,25 @@ static trilha_status add_step(const matching *m, trilha_move *move, trilha_text 
                              .places = TRILHA_TEXT(""),
                              .has_begun = has_begun,
                              .is_shared = number == 0 && count_known(m, move->type_pattern, name) > 1,
-                             .has_work = true};
+                             .has_work = true,
+                             .is_new = true};
   return TRILHA_OK;
 }
 
-/* If the handler's class was renamed too, older builds have it at the place that this build lacks. */
+/* A replica that starts beside an older build makes that build's classes no longer the latest. */
+static bool is_recent(const trilha_known_handler *known, const trilha_declared *item) {
+  return known->is_latest || (known->is_running && trilha_declared_is_listener(item));
+}
+
+/* If the handler's class was renamed too, older builds have it at a place that this build lacks. */
 static trilha_status add_former_places(const matching *m, trilha_move *move, const trilha_declared *item) {
+  const trilha_known_handler *own = known_as(m, item, move->steps->name);
   trilha_status status = TRILHA_OK;
-  if (was_declared(m, item, move->steps->name)) return TRILHA_OK;
-  for (const trilha_known_handler *k = m->history->known; status == TRILHA_OK && k != NULL; k = k->next) {
-    bool is_gone = k->is_latest && known_at(k, move->type_pattern, move->steps->name);
-    for (const trilha_declared *other = m->items; is_gone && other < m->end; other++)
-      is_gone =
-          !trilha_text_equal(other->lineage, k->lineage) || !trilha_text_equal(other->type_pattern, k->type_pattern);
-    if (is_gone) status = add_place(m, move->steps, k->lineage);
-  }
+  if (own != NULL && (is_recent(own, item) || !trilha_declared_is_listener(item))) return TRILHA_OK;
+  for (const trilha_known_handler *k = m->history->known; status == TRILHA_OK && k != NULL; k = k->next)
+    if (is_recent(k, item) && known_at(k, move->type_pattern, move->steps->name) &&
+        !trilha_lineage_is_declared(m->items, m->declaration->count, k))
+      status = add_place(m, move->steps, k->lineage);
   return status;
 }
 
@@ -250,7 +233,7 @@ static bool id_is_taken(const matching *m, trilha_text type_pattern, trilha_text
 /* Replicas that start together give a move the same id. */
 static trilha_status begin_move(const matching *m, const trilha_declared *item, trilha_text former) {
   TRILHA_BUFFER_SCOPED id = {0};
-  trilha_buffer_add_format(&id, "%.*s>%.*s", SHOWN(former), SHOWN(item->name));
+  trilha_buffer_add_format(&id, "%.*s>%.*s", TRILHA_SHOWN(former), TRILHA_SHOWN(item->name));
   while (id.failed == TRILHA_OK && id_is_taken(m, item->type_pattern, trilha_buffer_text(&id)))
     trilha_buffer_add_char(&id, '+');
   trilha_move *move = trilha_arena_alloc(m->history->arena, sizeof *move);
@@ -275,8 +258,20 @@ static trilha_status refuse_other_pattern(const matching *m, const trilha_declar
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
                               "'%.*s' has the type %.*s, and its former name '%.*s' has %.*s. Give both the same type "
                               "in one deployment, and change the name in another",
-                              SHOWN(item->name), SHOWN(item->type_pattern), SHOWN(former), SHOWN(r->type_pattern));
+                              TRILHA_SHOWN(item->name), TRILHA_SHOWN(item->type_pattern), TRILHA_SHOWN(former),
+                              TRILHA_SHOWN(r->type_pattern));
   return TRILHA_OK;
+}
+
+/* A renamed module keeps its line, which says nothing about a class that came after its handlers had all moved. */
+static bool is_later_than_its_line(const matching *m, const trilha_declared *item, trilha_text former) {
+  if (was_declared(m, item, former) || trilha_route_gets_or_has_messages(m->history, item->type_pattern, former))
+    return false;
+  for (const trilha_move *move = m->history->moves; move != NULL; move = move->next)
+    if (trilha_text_equal(move->type_pattern, item->type_pattern) && trilha_move_step_named(move, former) != NULL &&
+        trilha_text_equal(trilha_move_current(move)->name, item->name) && !trilha_move_current(move)->is_new)
+      return true;
+  return false;
 }
 
 static trilha_status follow_former_name(const matching *m, const trilha_declared *item, trilha_text former) {
@@ -294,12 +289,13 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
   if (trilha_past_route_of(m->history, type, former) == NULL) return refuse_other_pattern(m, item, former);
   const trilha_known_handler *known = known_as(m, item, item->name);
   const bool ran_here = is_alone(item) ? count_known(m, type, item->name) > 0 : known != NULL && known->is_latest;
-  if (move == NULL && !ran_here) return begin_move(m, item, former);
+  if (move == NULL && !ran_here)
+    return is_later_than_its_line(m, item, former) ? TRILHA_OK : begin_move(m, item, former);
   if (item->role != TRILHA_ROLE_HANDLER || !trilha_route_is_installed(m->history, type, former)) return TRILHA_OK;
   return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                           "'%.*s' already gets %.*s beside '%.*s', so it cannot be that handler's new name. Choose an "
                           "unused name, or retire '%.*s'",
-                          SHOWN(item->name), SHOWN(type), SHOWN(former), SHOWN(former));
+                          TRILHA_SHOWN(item->name), TRILHA_SHOWN(type), TRILHA_SHOWN(former), TRILHA_SHOWN(former));
 }
 
 /* --- refusals ----------------------------------------------------------------------------------------------------- */
@@ -345,9 +341,21 @@ static trilha_status refuse_unnamed_pattern(const matching *m, const trilha_decl
   return TRILHA_OK;
 }
 
+static trilha_status refuse_without_line(const matching *m, const trilha_declared *item, trilha_text place,
+                                         trilha_text former, const char *other_way) {
+  const char *line = m->declaration->former_line != NULL ? m->declaration->former_line : "formerly: {}";
+  const char *gap = strstr(line, "{}");
+  return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
+                          "%.*s got %.*s as '%.*s', and is now '%.*s'. It would miss the waiting messages, or get new "
+                          "ones twice. %s Otherwise name its former name: %.*s%.*s%s",
+                          TRILHA_SHOWN(place), TRILHA_SHOWN(item->type_pattern), TRILHA_SHOWN(former),
+                          TRILHA_SHOWN(item->name), other_way, (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)),
+                          line, TRILHA_SHOWN(former), gap != NULL ? gap + 2 : "");
+}
+
+/* The first sign of a move without its line: the item's class had another name, which has now lost a class. */
 static trilha_status refuse_unnamed_rename(const matching *m, const trilha_declared *item) {
   const trilha_text type = item->type_pattern, former = predecessor(m, item);
-  if (item->role == TRILHA_ROLE_RETIRED || is_established(m, item)) return TRILHA_OK;
   if (former.size == 0) return item->role == TRILHA_ROLE_HANDLER ? refuse_unnamed_pattern(m, item) : TRILHA_OK;
   if (has_moved_from(m, item, former, item->lineage)) return TRILHA_OK;
   size_t expected = 0;
@@ -355,19 +363,36 @@ static trilha_status refuse_unnamed_rename(const matching *m, const trilha_decla
     expected += k->is_latest && known_at(k, type, former) && !has_moved_from(m, item, former, k->lineage);
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (handles_at(other, type, former) &&
-        (is_alone(item)
-             ? other->role == TRILHA_ROLE_OTHER || count_declared(m, type, former) >= expected
-             : trilha_text_equal(other->lineage, item->lineage) || trilha_text_equal(other->place, item->place)))
+        (count_declared(m, type, former) >= expected ||
+         (is_alone(item) ? other->role == TRILHA_ROLE_OTHER : trilha_text_equal(other->place, item->place))))
       return TRILHA_OK;
-  const char *line = m->declaration->former_line != NULL ? m->declaration->former_line : "formerly: {}";
-  const char *gap = strstr(line, "{}");
-  return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
-                          "%.*s got %.*s as '%.*s', and is now '%.*s'. It would miss the waiting messages, or get new "
-                          "ones twice. If that was another application's handler, give this one's class another name. "
-                          "Otherwise name its former name: %.*s%.*s%s",
-                          SHOWN(item->place), SHOWN(type), SHOWN(former), SHOWN(item->name),
-                          (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)), line, SHOWN(former),
-                          gap != NULL ? gap + 2 : "");
+  return refuse_without_line(m, item, item->place, former,
+                             "If that was another application's handler, give this one's class another name.");
+}
+
+static bool has_moved_on(const matching *m, const trilha_known_handler *known) {
+  for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
+    const trilha_move_step *step = trilha_move_step_named(move, known->name);
+    if (step != NULL && step->next != NULL && trilha_text_equal(move->type_pattern, known->type_pattern) &&
+        (!step->is_shared || trilha_move_has(move, known->lineage)))
+      return true;
+  }
+  return false;
+}
+
+/* The second sign: the type gets a new name while it loses the route of a handler that neither moves nor retires. */
+static trilha_status refuse_swapped_route(const matching *m, const trilha_declared *item) {
+  const trilha_known_handler *lost = NULL;
+  for (const trilha_known_handler *k = m->history->known; item->place.size > 0 && k != NULL; k = k->next) {
+    if (known_at(k, item->type_pattern, item->name)) return TRILHA_OK;
+    if (!k->is_latest || k->is_retired || !trilha_text_equal(k->type_pattern, item->type_pattern)) continue;
+    const trilha_past_route *route = trilha_past_route_of(m->history, k->type_pattern, k->name);
+    if (route != NULL && route->is_leaving && count_declared(m, k->type_pattern, k->name) == 0 && !has_moved_on(m, k))
+      lost = k;
+  }
+  return lost == NULL ? TRILHA_OK
+                      : refuse_without_line(m, item, lost->place, lost->name,
+                                            "If a new handler takes its place, keep the old one as retired.");
 }
 
 /* Two handlers would share inbox rows, and each would skip what the other has done. */
@@ -382,13 +407,14 @@ static trilha_status refuse_taken_name(const matching *m, const trilha_declared 
     if (trilha_text_equal(other->name, item->formerly) || (taken != NULL && own != NULL && taken->number < own->number))
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "%.*s cannot get %.*s as '%.*s', which is a former name of '%.*s': give it another name",
-                              SHOWN(label(other)), SHOWN(item->type_pattern), SHOWN(other->name), SHOWN(item->name));
+                              TRILHA_SHOWN(label(other)), TRILHA_SHOWN(item->type_pattern), TRILHA_SHOWN(other->name),
+                              TRILHA_SHOWN(item->name));
     if (own != NULL && taken != NULL && item->role == TRILHA_ROLE_HANDLER && m->moves[other - m->items] == move &&
         taken->number == own->number)
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "'%.*s' and '%.*s' both succeed the same handler of %.*s, and only one can: remove the "
                               "former name from the other, which is a new handler",
-                              SHOWN(item->name), SHOWN(other->name), SHOWN(item->type_pattern));
+                              TRILHA_SHOWN(item->name), TRILHA_SHOWN(other->name), TRILHA_SHOWN(item->type_pattern));
   }
   return TRILHA_OK;
 }
@@ -412,9 +438,9 @@ trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, t
   const matching m = {declaration, declaration->items, declaration->items + declaration->count,
                       history,     ret_moves,          err};
   const size_t count = declaration->count;
-  trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < count; i++)
     ret_moves[i] = trilha_role_handles(m.items[i].role) ? move_by_name(&m, &m.items[i]) : NULL;
+  trilha_status status = trilha_handler_lineages_check(declaration, history, ret_moves, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     const trilha_text former = trilha_role_handles(m.items[i].role) ? former_name(&m, &m.items[i]) : (trilha_text){0};
     if (former.size > 0) status = follow_former_name(&m, &m.items[i], former);
@@ -422,7 +448,9 @@ trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, t
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     if (!trilha_role_is_run(m.items[i].role)) continue;
     status = refuse_taken_name(&m, &m.items[i]);
-    if (status == TRILHA_OK && ret_moves[i] == NULL) status = refuse_unnamed_rename(&m, &m.items[i]);
+    if (ret_moves[i] != NULL || m.items[i].role == TRILHA_ROLE_RETIRED || is_established(&m, &m.items[i])) continue;
+    if (status == TRILHA_OK) status = refuse_unnamed_rename(&m, &m.items[i]);
+    if (status == TRILHA_OK) status = refuse_swapped_route(&m, &m.items[i]);
   }
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (ret_moves[i] != NULL) status = describe(&m, &m.items[i], ret_moves[i]);

@@ -88,6 +88,72 @@ static inline void stop(world *w, const char *worker) {
   CHECK(w->outbox->store->op->worker_end(w->outbox->store, &said, &err));
 }
 
+static inline void let_starts_expire(world *w) {
+  trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = 'epoch'"
+                                             : "UPDATE {p}outbox_build SET starts_us = 1");
+}
+
+static inline void silence(world *w, const char *worker) {
+  char sql[160];
+  snprintf(sql, sizeof sql, "UPDATE {p}outbox_worker SET %s WHERE worker = '%s'",
+           w->p.pg != NULL ? "expected_by = 'epoch'" : "expected_us = 1", worker);
+  trilha_producer_run(&w->p, sql);
+}
+
+static inline void let_moves_settle(world *w) {
+  trilha_producer_run(&w->p, w->p.pg != NULL
+                                 ? "UPDATE {p}outbox_move SET since = since - interval '2 h' WHERE step > 0"
+                                 : "UPDATE {p}outbox_move SET since_us = since_us - 7200000000 WHERE step > 0");
+}
+
+static inline trilha_status add_name(void *user, trilha_text type_pattern, trilha_text destination) {
+  (void)type_pattern;
+  trilha_buffer_add_format(user, " %.*s", (int)destination.size, destination.data);
+  return TRILHA_OK;
+}
+
+static inline bool lists(trilha_buffer *names, const char *expected) {
+  const char *found = names->size > 0 ? names->data + 1 : "";
+  const bool equal = strcmp(found, expected) == 0;
+  if (!equal) print_error("'%s' is not '%s'\n", found, expected);
+  return equal;
+}
+
+static inline bool routes_are(world *w, const char *expected) {
+  TRILHA_BUFFER_SCOPED names = {0};
+  CHECK(trilha_outbox_routes(w->outbox, add_name, &names, &err));
+  return lists(&names, expected);
+}
+
+static inline bool runs_at(const trilha_placement *placement, const char *expected) {
+  TRILHA_BUFFER_SCOPED names = {0};
+  for (size_t i = 0; i < placement->count; i++) (void)add_name(&names, (trilha_text){0}, placement->runs_at[i]);
+  return lists(&names, expected);
+}
+
+static inline bool refuses(world *w, const trilha_declaration *declaration, const char *code, const char *part) {
+  const char *rows =
+      "SELECT (SELECT count(*) FROM {p}outbox_declared) + (SELECT count(*) FROM {p}outbox_move) + "
+      "(SELECT count(*) FROM {p}outbox_known_handler) + (SELECT count(*) FROM {p}outbox_route_history)";
+  const int64_t before = trilha_producer_count(&w->p, rows);
+  trilha_declared_result result;
+  trilha_error err = {0};
+  const bool refused = trilha_outbox_declare(w->outbox, declaration, &w->arena, &result, &err) != TRILHA_OK &&
+                       strcmp(err.code, code) == 0 && strstr(err.text, part) != NULL;
+  if (!refused) print_error("%s: %s\n", err.code, err.text);
+  return refused && trilha_producer_count(&w->p, rows) == before;
+}
+
+static inline void remove_as_a_migration(world *w, const char *name) {
+  char sql[160];
+  snprintf(sql, sizeof sql,
+           w->p.pg != NULL
+               ? "SELECT {p}outbox_route_remove('paid', '%s')"
+               : "INSERT INTO {p}outbox_route_remove (type_pattern, destination_name) VALUES ('paid', '%s')",
+           name);
+  trilha_producer_run(&w->p, sql);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 #endif

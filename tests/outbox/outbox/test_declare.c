@@ -1,72 +1,6 @@
 /* outbox: routes and moves follow the builds that are alive. */
 #include "outbox/declaring.h"
 
-static void let_starts_expire(world *w) {
-  trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = 'epoch'"
-                                             : "UPDATE {p}outbox_build SET starts_us = 1");
-}
-
-static void silence(world *w, const char *worker) {
-  char sql[160];
-  snprintf(sql, sizeof sql, "UPDATE {p}outbox_worker SET %s WHERE worker = '%s'",
-           w->p.pg != NULL ? "expected_by = 'epoch'" : "expected_us = 1", worker);
-  trilha_producer_run(&w->p, sql);
-}
-
-static void let_moves_settle(world *w) {
-  trilha_producer_run(&w->p, w->p.pg != NULL
-                                 ? "UPDATE {p}outbox_move SET since = since - interval '2 h' WHERE step > 0"
-                                 : "UPDATE {p}outbox_move SET since_us = since_us - 7200000000 WHERE step > 0");
-}
-
-static trilha_status add_name(void *user, trilha_text type_pattern, trilha_text destination) {
-  (void)type_pattern;
-  trilha_buffer_add_format(user, " %.*s", (int)destination.size, destination.data);
-  return TRILHA_OK;
-}
-
-static bool lists(trilha_buffer *names, const char *expected) {
-  const char *found = names->size > 0 ? names->data + 1 : "";
-  const bool equal = strcmp(found, expected) == 0;
-  if (!equal) print_error("'%s' is not '%s'\n", found, expected);
-  return equal;
-}
-
-static bool routes_are(world *w, const char *expected) {
-  TRILHA_BUFFER_SCOPED names = {0};
-  CHECK(trilha_outbox_routes(w->outbox, add_name, &names, &err));
-  return lists(&names, expected);
-}
-
-static bool runs_at(const trilha_placement *placement, const char *expected) {
-  TRILHA_BUFFER_SCOPED names = {0};
-  for (size_t i = 0; i < placement->count; i++) (void)add_name(&names, (trilha_text){0}, placement->runs_at[i]);
-  return lists(&names, expected);
-}
-
-static bool refuses(world *w, const trilha_declaration *declaration, const char *code, const char *part) {
-  const char *rows =
-      "SELECT (SELECT count(*) FROM {p}outbox_declared) + (SELECT count(*) FROM {p}outbox_move) + "
-      "(SELECT count(*) FROM {p}outbox_known_handler) + (SELECT count(*) FROM {p}outbox_route_history)";
-  const int64_t before = trilha_producer_count(&w->p, rows);
-  trilha_declared_result result;
-  trilha_error err = {0};
-  const bool refused = trilha_outbox_declare(w->outbox, declaration, &w->arena, &result, &err) != TRILHA_OK &&
-                       strcmp(err.code, code) == 0 && strstr(err.text, part) != NULL;
-  if (!refused) print_error("%s: %s\n", err.code, err.text);
-  return refused && trilha_producer_count(&w->p, rows) == before;
-}
-
-static void remove_as_a_migration(world *w, const char *name) {
-  char sql[160];
-  snprintf(sql, sizeof sql,
-           w->p.pg != NULL
-               ? "SELECT {p}outbox_route_remove('paid', '%s')"
-               : "INSERT INTO {p}outbox_route_remove (type_pattern, destination_name) VALUES ('paid', '%s')",
-           name);
-  trilha_producer_run(&w->p, sql);
-}
-
 static void a_retired_route_stays_while_an_older_build_lives(void **state) {
   world w = begin(state);
   const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
@@ -267,244 +201,6 @@ static void one_of_a_destinations_handlers_moves_and_the_others_stay(void **stat
   end(&w);
 }
 
-static void a_class_that_may_have_become_either_of_two_needs_its_line(void **state) {
-  world w = begin(state);
-  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
-  start(&w, "1", older);
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A2", ), ITEM(LISTENER, "a", "B", )), "HANDLER_AMBIGUOUS",
-                      "renamedFrom: \"A\""));
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A2", WAS("Typo")), ITEM(LISTENER, "a", "B", )),
-                      "HANDLER_AMBIGUOUS", "renamedFrom: \"A\""));
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "A2", WAS("A")), ITEM(LISTENER, "a", "B", )));
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "C", )), "HANDLER_AMBIGUOUS", "\"B\" or \"A2\""));
-  start(&w, "back", older);
-  start(&w, "without the line", BUILD(ITEM(LISTENER, "a", "A2", ), ITEM(LISTENER, "a", "B", )));
-  end(&w);
-}
-
-static void an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback(void **state) {
-  world w = begin(state);
-  start(&w, "new", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", WAS("A"))));
-  start(&w, "back", BUILD(ITEM(LISTENER, "a", "A", )));
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT lineage) FROM {p}outbox_declared"), 2);
-  end(&w);
-}
-
-static void a_replaced_class_can_return_beside_its_replacement(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", )));
-  stop(&w, "1");
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B", )));
-  for (int starts = 0; starts < 2; starts++) declare(&w, BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", )));
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE lineage = 'A'"), 2);
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE place = 'A'"), 1);
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT lineage) FROM {p}outbox_declared"), 2);
-  end(&w);
-}
-
-static void a_destination_keeps_its_inbox_until_its_handlers_have_retired(void **state) {
-  world w = begin(state);
-  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", INBOX("budget")));
-  const trilha_declaration *other = BUILD(ITEM(LISTENER, "a", "Stock.A", INBOX("stock")));
-  start(&w, "1", older);
-  stop(&w, "1");
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A", INBOX("stock"))), "HANDLER_INBOX_CHANGED", "'budget'"));
-  assert_true(refuses(&w, other, "HANDLER_INBOX_CHANGED", "RenamedFrom"));
-  start(&w, "2", BUILD(ITEM(RETIRED, "a", "A", INBOX("budget"))));
-  stop(&w, "2");
-  start(&w, "3", other);
-  start(&w, "back", older);
-  end(&w);
-}
-
-static void a_new_handler_cannot_take_the_class_name_that_its_neighbour_gives_up(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B", WAS("A")), ITEM(LISTENER, "a", "A", )), "HANDLER_NAME_TAKEN",
-                      "another class name"));
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B", WAS("A")), ITEM(LISTENER, "a", "C", )));
-  end(&w);
-}
-
-static void a_handler_cannot_move_to_another_inbox(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", INBOX("budget")), ITEM(ROUTE, "a", "", )));
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "b", "A", INBOX("stock"), FORMERLY("a"))), "HANDLER_INBOX_CHANGED",
-                      "'a' has its inbox in the module 'budget'"));
-  start(&w, "2", BUILD(ITEM(LISTENER, "b", "A", INBOX("budget"), FORMERLY("a"))));
-  end(&w);
-}
-
-static void classes_that_are_renamed_together_while_one_moves_need_a_line(void **state) {
-  world w = begin(state);
-  const trilha_declaration *older =
-      BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", ));
-  start(&w, "1", older);
-  stop(&w, "1");
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a"))),
-                      "HANDLER_AMBIGUOUS", "classes are B2, A2"));
-  start(&w, "2",
-        BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a"), WAS("A")), ITEM(ROUTE, "b", "", )));
-  const trilha_declared_result back = start(&w, "back", older);
-  assert_true(runs_at(&back.placements[0], "a b") && runs_at(&back.placements[1], "a"));
-  assert_true(
-      refuses(&w, BUILD(ITEM(LISTENER, "a", "B3", ), ITEM(LISTENER, "a", "A3", )), "HANDLER_AMBIGUOUS", "renamedFrom"));
-  end(&w);
-}
-
-static void classes_that_move_together_keep_their_moves_when_they_are_renamed(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", )));
-  stop(&w, "1");
-  const trilha_declaration *moved = BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a"), WAS("A")),
-                                          ITEM(LISTENER, "b", "B2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
-  start(&w, "2", moved);
-  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a"), WAS("A2")), ITEM(LISTENER, "b", "B3", FORMERLY("a"))));
-  start(&w, "back", moved);
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT move) FROM {p}outbox_move"), 2);
-  end(&w);
-}
-
-static void two_renamed_classes_need_a_line_so_that_a_later_move_stays_with_its_handler(void **state) {
-  world w = begin(state);
-  const trilha_declaration *first =
-      BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", ));
-  start(&w, "1", first);
-  stop(&w, "1");
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "a", "A2", )), "HANDLER_AMBIGUOUS",
-                      "renamedFrom: \"B\" or \"A\""));
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B2", WAS("B")), ITEM(LISTENER, "a", "A2", )));
-  stop(&w, "2");
-  start(&w, "3", BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(ROUTE, "b", "", )));
-  const trilha_declared_result back = start(&w, "back", first);
-  assert_true(runs_at(&back.placements[0], "a b") && runs_at(&back.placements[1], "a"));
-  end(&w);
-}
-
-static bool has_lineage(const trilha_declared_result *result, const char *place, const char *lineage) {
-  char members[160];
-  snprintf(members, sizeof members, "\"place\":\"%s\",\"lineage\":\"%s\"", place, lineage);
-  return strstr(result->build.data, members) != NULL;
-}
-
-static void classes_in_another_namespace_need_no_line_in_any_order(void **state) {
-  world w = begin(state);
-  start(&w, "1",
-        BUILD(ITEM(LISTENER, "a", "Shop.Mail.On", ), ITEM(LISTENER, "a", "Shop.Tax.On", ),
-              ITEM(LISTENER, "a", "Shop.Log`1[Shop.Paid]", ), ITEM(LISTENER, "a", "Shop.Stock", )));
-  const trilha_declared_result renamed =
-      start(&w, "2",
-            BUILD(ITEM(LISTENER, "a", "Acme.Depot", ), ITEM(LISTENER, "a", "Log`1[Acme.Paid]", ),
-                  ITEM(LISTENER, "a", "Acme.Tax.On", ), ITEM(LISTENER, "a", "Acme.Web.Mail.On", )));
-  assert_true(has_lineage(&renamed, "Acme.Web.Mail.On", "Shop.Mail.On"));
-  assert_true(has_lineage(&renamed, "Acme.Tax.On", "Shop.Tax.On"));
-  assert_true(has_lineage(&renamed, "Log`1[Acme.Paid]", "Shop.Log`1[Shop.Paid]"));
-  assert_true(has_lineage(&renamed, "Acme.Depot", "Shop.Stock"));
-  end(&w);
-}
-
-static void generic_classes_in_another_namespace_are_told_by_their_arguments_and_nested_names(void **state) {
-  world w = begin(state);
-  start(&w, "1",
-        BUILD(ITEM(LISTENER, "a", "S.Copy`2[S.Paid,S.Orders]", ), ITEM(LISTENER, "a", "S.Copy`2[S.Paid,S.Sums]", ),
-              ITEM(LISTENER, "a", "S.On`1+Mail[S.Paid]", ), ITEM(LISTENER, "a", "S.On`1+Tax[S.Paid]", )));
-  const trilha_declared_result renamed =
-      start(&w, "2",
-            BUILD(ITEM(LISTENER, "a", "T.On`1+Tax[T.Settled]", ), ITEM(LISTENER, "a", "T.On`1+Mail[T.Settled]", ),
-                  ITEM(LISTENER, "a", "T.Copy`2[T.Paid,T.Sums]", ), ITEM(LISTENER, "a", "T.Copy`2[T.Paid,Orders]", )));
-  assert_true(has_lineage(&renamed, "T.Copy`2[T.Paid,Orders]", "S.Copy`2[S.Paid,S.Orders]"));
-  assert_true(has_lineage(&renamed, "T.Copy`2[T.Paid,T.Sums]", "S.Copy`2[S.Paid,S.Sums]"));
-  assert_true(has_lineage(&renamed, "T.On`1+Mail[T.Settled]", "S.On`1+Mail[S.Paid]"));
-  assert_true(has_lineage(&renamed, "T.On`1+Tax[T.Settled]", "S.On`1+Tax[S.Paid]"));
-  end(&w);
-}
-
-static void a_class_at_two_destinations_is_renamed_at_both(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(LISTENER, "b", "Audit", )));
-  const trilha_declared_result renamed =
-      start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Log", )));
-  assert_false(has_lineage(&renamed, "Log", "Log"));
-  start(&w, "with one line",
-        BUILD(ITEM(LISTENER, "a", "Trail", WAS("Log")), ITEM(LISTENER, "a", "Mail", ), ITEM(LISTENER, "b", "Trail", )));
-  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE lineage = 'Audit'"), 6);
-  end(&w);
-}
-
-static void a_class_that_was_replaced_at_one_destination_cannot_be_joined_by_its_replacement(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(LISTENER, "b", "Audit", ), ITEM(ROUTE, "a", "", )));
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Audit", )));
-  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "b", "Log", FORMERLY("a")), ITEM(LISTENER, "b", "Audit", )),
-                      "HANDLER_NAME_TAKEN", "another destination"));
-  start(&w, "3", BUILD(ITEM(LISTENER, "c", "Log", FORMERLY("a")), ITEM(LISTENER, "b", "Audit", )));
-  end(&w);
-}
-
-static void a_new_class_at_the_former_destination_does_not_hide_a_move_without_its_line(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(ROUTE, "a", "", )));
-  assert_true(
-      refuses(&w, BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Audit", )), "HANDLER_RENAMED", "'a'"));
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", WAS("Audit")), ITEM(LISTENER, "b", "Audit", )));
-  end(&w);
-}
-
-static void a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line(void **state) {
-  world w = begin(state);
-  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
-  start(&w, "new", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", )));
-  assert_true(refuses(&w, older, "HANDLER_AMBIGUOUS", "renamedFrom: \"B\" or \"A2\""));
-  const trilha_declared_result edited =
-      declare(&w, &(trilha_declaration){ITEMS(ITEM(LISTENER, "a", "A", WAS("A2"))), .dry_run = true});
-  assert_true(runs_at(edited.placements, "a"));
-  start(&w, "with the line", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", WAS("A"))));
-  const trilha_declared_result back = start(&w, "back", older);
-  assert_true(has_lineage(&back, "A", "A2"));
-  end(&w);
-}
-
-static void a_build_that_renamed_and_moved_a_class_and_started_once_can_return(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
-  stop(&w, "1");
-  const trilha_declaration *second = BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
-  start(&w, "2", second);
-  remove_as_a_migration(&w, "a");
-  stop(&w, "2");
-  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a"), WAS("A")), ITEM(LISTENER, "b", "C", )));
-  const trilha_declared_result back = start(&w, "back", second);
-  assert_true(has_lineage(&back, "A2", "A"));
-  end(&w);
-}
-
-/* No replica starts between the beginning of the move and the next release. */
-static void a_class_that_is_renamed_right_after_its_move_is_the_same_handler(void **state) {
-  world w = begin(state);
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "b", "X", ), ITEM(ROUTE, "a", "", )));
-  const trilha_declared_result moved = start(
-      &w, "2", BUILD(ITEM(LISTENER, "b", "A", FORMERLY("a")), ITEM(LISTENER, "b", "X", ), ITEM(ROUTE, "b", "", )));
-  stop(&w, "1");
-  beat(&w, "2", &moved, false);
-  const trilha_declared_result renamed = start(&w, "3", BUILD(ITEM(LISTENER, "b", "A2", ), ITEM(LISTENER, "b", "X", )));
-  assert_true(has_lineage(&renamed, "A2", "A") && runs_at(&renamed.placements[0], "b a"));
-  end(&w);
-}
-
-static void a_new_class_does_not_take_the_move_of_a_deleted_handler(void **state) {
-  world w = begin(state);
-  const trilha_declaration *added = BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", ));
-  start(&w, "1", BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
-  stop(&w, "1");
-  start(&w, "2", BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "b", "A", FORMERLY("a")), ITEM(ROUTE, "b", "", )));
-  stop(&w, "2");
-  assert_true(refuses(&w, added, "HANDLER_AMBIGUOUS", "retired: true"));
-  start(&w, "3", BUILD(ITEM(LISTENER, "a", "X", )));
-  const trilha_declared_result result = start(&w, "4", added);
-  assert_true(has_lineage(&result, "C", "C") && runs_at(&result.placements[1], "a"));
-  end(&w);
-}
-
 static void without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
@@ -628,6 +324,14 @@ static void a_former_name_is_served_while_a_route_that_went_late_has_left_messag
   end(&w);
 }
 
+static void a_rename_is_refused_after_a_process_that_only_enqueued(void **state) {
+  world w = begin(state);
+  declare(&w, &(trilha_declaration){ITEMS(ITEM(HANDLER, "a", "A.on", )), .only_enqueues = true});
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", )), "HANDLER_RENAMED", "formerly: 'a'"));
+  assert_true(runs_at(start(&w, "1", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a")))).placements, "b a"));
+  end(&w);
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
@@ -643,24 +347,6 @@ int main(void) {
       TEST(a_process_that_only_enqueues_adds_the_current_route_and_removes_none),
       TEST(a_migration_waits_for_live_builds_and_an_operator_does_not),
       TEST(one_of_a_destinations_handlers_moves_and_the_others_stay),
-      TEST(a_class_that_may_have_become_either_of_two_needs_its_line),
-      TEST(an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback),
-      TEST(a_replaced_class_can_return_beside_its_replacement),
-      TEST(a_destination_keeps_its_inbox_until_its_handlers_have_retired),
-      TEST(a_new_handler_cannot_take_the_class_name_that_its_neighbour_gives_up),
-      TEST(a_handler_cannot_move_to_another_inbox),
-      TEST(classes_that_are_renamed_together_while_one_moves_need_a_line),
-      TEST(classes_that_move_together_keep_their_moves_when_they_are_renamed),
-      TEST(two_renamed_classes_need_a_line_so_that_a_later_move_stays_with_its_handler),
-      TEST(classes_in_another_namespace_need_no_line_in_any_order),
-      TEST(generic_classes_in_another_namespace_are_told_by_their_arguments_and_nested_names),
-      TEST(a_class_at_two_destinations_is_renamed_at_both),
-      TEST(a_class_that_was_replaced_at_one_destination_cannot_be_joined_by_its_replacement),
-      TEST(a_new_class_at_the_former_destination_does_not_hide_a_move_without_its_line),
-      TEST(a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line),
-      TEST(a_build_that_renamed_and_moved_a_class_and_started_once_can_return),
-      TEST(a_class_that_is_renamed_right_after_its_move_is_the_same_handler),
-      TEST(a_new_class_does_not_take_the_move_of_a_deleted_handler),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),
       TEST(two_handlers_cannot_both_succeed_one),
@@ -669,6 +355,7 @@ int main(void) {
       TEST(an_outbox_that_is_newer_than_a_rename_allows_its_rollback),
       TEST(an_outbox_that_is_newer_than_a_listeners_move_allows_its_rollback),
       TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
+      TEST(a_rename_is_refused_after_a_process_that_only_enqueued),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,7 @@ namespace Trilha;
 
 /// <summary>What runs for the messages of one destination of an outbox.</summary>
 /// <param name="Destination">The handlers of the module that owns it, or its transport.</param>
-/// <param name="Guests">Handlers of other modules, which a newer build has merged into that one. Each commits by itself.</param>
+/// <param name="Guests">Handlers of other modules, which are moving from or to this destination. Each module commits by itself.</param>
 /// <param name="SlotsOf">The destination of this build whose slots they use.</param>
 internal sealed record Receiver(Destination Destination, List<Destination> Guests, string SlotsOf);
 
@@ -10,6 +10,7 @@ internal sealed record Receiver(Destination Destination, List<Destination> Guest
 internal sealed class Declaration
 {
     private readonly TrilhaHost host;
+    private readonly RelayPlan plan;
     private readonly RelayArguments relay;
     private readonly ModuleDefinition? owner;
     private readonly List<DeclaredHandler> items = [];
@@ -17,9 +18,9 @@ internal sealed class Declaration
     // Parallel to the first items. A class has one subscription for each major version.
     private readonly List<List<Subscription>> listeners = [];
 
-    public Declaration(TrilhaHost host, RelayArguments relay, ModuleDefinition? owner)
+    public Declaration(TrilhaHost host, RelayPlan plan, RelayArguments relay)
     {
-        (this.host, this.relay, this.owner) = (host, relay, owner);
+        (this.host, this.plan, this.relay, owner) = (host, plan, relay, plan.OwnerOf(relay));
         var routes = host
             .Modules.Where(module => module.Schema == relay.Schema)
             .SelectMany(module => module.Routes)
@@ -102,12 +103,8 @@ internal sealed class Declaration
             },
             same.Select(each => each.Handler.RenamedFrom).OfType<string>().FirstOrDefault(),
             HomeOf(same[0]).Module.StoredName,
-            FingerprintOf(same[0].Handler.Handler)
+            string.Concat(plan.OtherInboxesOf(HomeOf(same[0]).Module).Select(module => $"{module.StoredName}\n"))
         );
-
-    /// <summary>The compiler gives an assembly another id whenever its sources have changed.</summary>
-    private static string FingerprintOf(Type type) =>
-        $"{type.Module.ModuleVersionId:N}{string.Concat(type.GenericTypeArguments.Select(FingerprintOf))}";
 
     // A type that a module of this process produces is in that module's outbox alone.
     private bool MayCarry(HashSet<Route> routes, string message) =>
@@ -155,6 +152,7 @@ internal sealed class Declaration
                     : each with
                     {
                         Move = pair.Second.Move,
+                        FormerInbox = host.Modules.FirstOrDefault(module => module.StoredName == pair.Second.FormerInbox),
                     }
             )
         ).ToLookup(each => each.Name, each => each.Subscription);

@@ -92,7 +92,7 @@ internal sealed class Dispatcher(
     {
         var destination = receiver.Destination;
         Failure? failure = null;
-        // A middleware or a guest may fail after the commit, and then gets a retry.
+        // A middleware may fail after the commit, and a guest's commit is not the last.
         message
             .Lease
             ?.EndsWithCommit =
@@ -100,12 +100,14 @@ internal sealed class Dispatcher(
         try
         {
             await slot.EnterAsync().ConfigureAwait(false);
-            await DeliverAsync(destination, message, call, slot, call.Lookahead).ConfigureAwait(false);
+            // Guests come first: another build takes the destination's own inbox row to stand for them too.
             foreach (var guest in receiver.Guests)
             {
                 if (guest.Takes(message))
                     await DeliverAsync(destination = guest, message, call, slot, lookahead: null).ConfigureAwait(false);
             }
+            destination = receiver.Destination;
+            await DeliverAsync(destination, message, call, slot, call.Lookahead).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (slot.IsRefused)
         {

@@ -79,7 +79,7 @@ internal sealed class OutboxRelay(
                         host,
                         relay,
                         index,
-                        new(host, relay, plan.OwnerOf(relay))
+                        new(host, plan, relay)
                         {
                             Schedules = [.. schedules.Where(each => each.Relay == relay).Select(each => each.Declared)],
                         },

@@ -238,6 +238,15 @@ internal sealed class RelayPlan
                 module.Schema == relay.Schema && !addresses[module].IsInMemory && UrlOf(SourceOf(module)) == relay.Url
             );
 
+    /// <summary>The modules from which a handler can move to this one. An ordered inbox would miss what ran in the other.</summary>
+    public IEnumerable<ModuleDefinition> OtherInboxesOf(ModuleDefinition module)
+    {
+        return host.Modules.Where(other => other != module && Inbox(other) is { } inbox && inbox == Inbox(module));
+
+        (string?, string, string)? Inbox(ModuleDefinition of) =>
+            !of.OrderedInbox && addresses[of].ConnectionString is { Length: > 0 } address ? LocationOf(address) : null;
+    }
+
     private RelayArguments Describe(RelaySource source)
     {
         var owners = host

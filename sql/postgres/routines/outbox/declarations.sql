@@ -10,48 +10,12 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_builds_gone(p_steady boolean) RETURNS SET
         WHERE w.build = b.build AND (NOT p_steady OR w.expected_by > statement_timestamp()))
 $$;
 
--- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
--- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
--- the handler runs at its own destination exactly for the messages that get that bit.
+-- Part of outbox_follow_builds: forgets the debts that are paid, and gives the others their destinations.
 CREATE OR REPLACE FUNCTION {{p}}outbox_debts_follow() RETURNS void
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     due record;
-    latest record;
 BEGIN
-    IF EXISTS (SELECT FROM {{p}}outbox_ended_listener) THEN
-        FOR due IN SELECT * FROM {{p}}outbox_debt_due LOOP
-            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, lineage, owed_until)
-            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.lineage,
-                due.owed_until)
-            ON CONFLICT (type_pattern, destination_name) DO UPDATE
-            SET move = excluded.move, place = excluded.place, owed_until = excluded.owed_until;
-            SELECT coalesce(max(c.step), -1) AS step, coalesce(max(c.destination_name), due.shared_name) AS name,
-                bool_or(m.shared) IS TRUE AS shared
-            INTO latest
-            FROM {{p}}outbox_move_current c
-            JOIN {{p}}outbox_move m USING (type_pattern, move, destination_name)
-            WHERE c.type_pattern = due.type_pattern AND c.move = due.move;
-            INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since)
-            VALUES (due.type_pattern, due.move, latest.step + 1, due.destination_name, '', false, 'epoch'),
-                (due.type_pattern, due.move, latest.step + 2, latest.name, due.lineage || chr(10),
-                    latest.shared OR latest.name = due.shared_name,
-                    greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
-        END LOOP;
-        -- A starting build takes over its handlers' backlog, and passes it on if its start fails.
-        UPDATE {{p}}outbox_build b
-        SET ended_at = h.ended_at
-        FROM {{p}}outbox_build_heir h
-        WHERE b.build = h.build AND (b.ended_at >= h.ended_at) IS NOT TRUE;
-        DELETE FROM {{p}}outbox_ended_listener e
-        WHERE (e.type_pattern, e.destination_name) IN (
-                SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
-            OR NOT EXISTS (
-                SELECT
-                FROM {{p}}outbox_lane l
-                WHERE l.destination = (
-                    SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = e.destination_name));
-    END IF;
     IF NOT EXISTS (SELECT FROM {{p}}outbox_debt) THEN RETURN; END IF;
     DELETE FROM {{p}}outbox_debt b
     WHERE (b.type_pattern, b.destination_name) IN (TABLE {{p}}outbox_debt_paid);
@@ -72,12 +36,26 @@ $$;
 
 -- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
 -- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's
--- backlog.
+-- backlog. Reads up to 1,000 waiting messages for each route that a migration has removed.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
         is_shared boolean, has_work boolean, lineage text, inbox text, digests text, is_newest boolean)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-    SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
+    SELECT CASE WHEN h.unwanted AND (r.type_pattern IS NOT NULL OR EXISTS (
+            SELECT
+            FROM (
+                SELECT g.message_type
+                FROM {{p}}outbox_lane l
+                CROSS JOIN LATERAL (
+                    SELECT o.message_type
+                    FROM {{p}}outbox_message o
+                    WHERE o.aggregate_id = l.aggregate_id AND o.aggregate_sequence >= l.head_sequence
+                        AND (o.destinations >> l.destination) & 1 = 1 OFFSET 0) g
+                WHERE l.destination = (
+                    SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)
+                LIMIT 1000) sample
+            WHERE {{p}}outbox_pattern_takes(h.type_pattern, sample.message_type))) THEN 'leaving' ELSE 'route' END,
+        coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
         '', 0, r.type_pattern IS NOT NULL,
         EXISTS (SELECT FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
         r.type_pattern IS NULL AND EXISTS (
@@ -160,23 +138,16 @@ BEGIN
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE
     SET starts_until = excluded.starts_until;
-    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label)
-    SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label, inbox)
+    SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label, coalesce(d.inbox, '')
     FROM jsonb_to_recordset(p_declaration -> 'declared')
-        d (type text, name text, place text, lineage text, role text, move text, label text)
+        d (type text, name text, place text, lineage text, role text, move text, label text, inbox text)
     ON CONFLICT DO NOTHING;
     INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, message_type, destinations, since)
     SELECT p_build, s.name, s.cron, s.time_zone, s.type, s.destinations, clock_timestamp()
     FROM jsonb_to_recordset(p_declaration -> 'schedules')
         s (name text, cron text, time_zone text, type text, destinations text)
     ON CONFLICT DO NOTHING;
-    -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
-    UPDATE {{p}}outbox_declared d
-    SET move = m.move
-    FROM {{p}}outbox_move m
-    JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move
-    WHERE p_steps IS NULL AND d.build = p_build AND d.move IS NULL AND d.role = 'handler'
-        AND m.type_pattern = d.type_pattern AND m.destination_name = d.name AND c.destination_name <> d.name;
     INSERT INTO {{p}}outbox_move AS m (type_pattern, move, step, destination_name, places, shared, since)
     SELECT s.type, s.move, s.step, s.name, s.places, s.shared,
         CASE WHEN s.step = 0 THEN timestamptz 'epoch' WHEN s.begun THEN clock_timestamp() END
@@ -184,16 +155,6 @@ BEGIN
         s (type text, move text, step bigint, name text, places text, shared boolean, begun boolean)
     ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
     SET shared = m.shared OR excluded.shared, places = excluded.places;
-    -- A handler whose place goes to another keeps a row, and so its end.
-    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired, ended_at)
-    SELECT k.type_pattern, k.name, k.lineage || '''', false, k.lineage, k.inbox, k.is_retired, k.ended_at
-    FROM jsonb_to_recordset(p_declaration -> 'known') n (type text, name text, place text, lineage text)
-    JOIN {{p}}outbox_known_handler k ON (k.type_pattern, k.name, k.place) = (n.type, n.name, n.place)
-    WHERE k.lineage <> n.lineage AND NOT EXISTS (
-        SELECT
-        FROM {{p}}outbox_known_handler o
-        WHERE (o.type_pattern, o.name, o.lineage) = (k.type_pattern, k.name, k.lineage) AND o.place <> k.place)
-    ON CONFLICT DO NOTHING;
     WITH latest AS (
         SELECT DISTINCT ON (k.type, k.name, k.place) k.*
         FROM jsonb_to_recordset(p_declaration -> 'known')
@@ -219,22 +180,6 @@ BEGIN
     SELECT k.type, k.name, k.place, false, k.lineage
     FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)
     ON CONFLICT DO NOTHING;
-    -- Only a build's first start has a digest that is not stored.
-    WITH given AS (
-        SELECT g.*, g.digest || coalesce(nullif(g.lineage, g.place), '') || chr(10) AS line,
-            strpos(k.digests, g.digest) = 0 AS is_new
-        FROM jsonb_to_recordset(p_declaration -> 'digests')
-            g (type text, name text, place text, lineage text, digest text)
-        JOIN {{p}}outbox_known_handler k ON (k.type_pattern, k.name, k.place) = (g.type, g.name, g.place)
-    )
-    UPDATE {{p}}outbox_known_handler k
-    SET is_newest = (k.type_pattern, k.name, k.place, k.lineage) IN (
-            SELECT g.type, g.name, g.place, g.lineage FROM given g),
-        digests = left(concat((
-            SELECT min(g.line)
-            FROM given g
-            WHERE g.is_new AND (g.type, g.name, g.place) = (k.type_pattern, k.name, k.place)), k.digests), 4096)
-    WHERE (k.type_pattern, k.name) IN (SELECT g.type, g.name FROM given g WHERE g.is_new);
     RETURN true;
 END
 $$;
@@ -243,24 +188,20 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+    missing jsonb;
     route record;
 BEGIN
     UPDATE {{p}}outbox_build b
     SET changes_routes = true
     WHERE b.build = p_build AND p_changes;
-    FOR route IN
-        SELECT DISTINCT w.type_pattern, w.destination_name, h.unwanted
-        FROM {{p}}outbox_route_wanted w
-        LEFT JOIN {{p}}outbox_route_history h USING (type_pattern, destination_name)
-        LEFT JOIN {{p}}outbox_route_named r USING (type_pattern, destination_name)
-        WHERE w.build = p_build AND r.destination IS NULL AND (p_changes OR h.unwanted IS NOT NULL)
-        ORDER BY w.destination_name, w.type_pattern
-    LOOP
-        PERFORM {{p}}outbox_route_add(route.type_pattern, route.destination_name);
-        UPDATE {{p}}outbox_route_history h
-        SET unwanted = true
-        WHERE route.unwanted AND h.type_pattern = route.type_pattern AND h.destination_name = route.destination_name;
-    END LOOP;
+    SELECT jsonb_agg(DISTINCT jsonb_build_object('type', w.type_pattern, 'name', w.destination_name,
+        'unwanted', h.unwanted))
+    INTO missing
+    FROM {{p}}outbox_route_wanted w
+    LEFT JOIN {{p}}outbox_route_history h USING (type_pattern, destination_name)
+    LEFT JOIN {{p}}outbox_route_named r USING (type_pattern, destination_name)
+    WHERE w.build = p_build AND r.destination IS NULL AND (p_changes OR h.unwanted IS NOT NULL);
+    IF missing IS NOT NULL THEN PERFORM {{p}}outbox_routes_add(missing); END IF;
     -- A handler's next destination gets no messages yet, but its relay already serves it.
     FOR route IN
         SELECT DISTINCT ON (d.name) d.type_pattern, d.name
@@ -305,20 +246,9 @@ BEGIN
     WITH gone AS (
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
-        RETURNING b.build, b.ended_at
+        RETURNING b.build
     ), unscheduled AS (
         DELETE FROM {{p}}outbox_declared_schedule s WHERE s.build IN (SELECT g.build FROM gone g)
-    ), remembered AS (
-        INSERT INTO {{p}}outbox_ended_listener
-            (type_pattern, destination_name, build, place, lineage, move, label, ended_at)
-        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
-            least(g.ended_at, statement_timestamp(), k.ended_at)
-        FROM gone g
-        JOIN {{p}}outbox_runs_at r ON r.build = g.build
-        LEFT JOIN {{p}}outbox_retiring k
-            ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
-        WHERE g.ended_at IS NOT NULL AND r.label IS NOT NULL
-        ON CONFLICT DO NOTHING
     )
     DELETE FROM {{p}}outbox_declared d
     WHERE d.build IN (SELECT g.build FROM gone g);
@@ -346,8 +276,8 @@ BEGIN
             WHERE (m.type_pattern, m.move, m.step, m.destination_name)
                 = (due.type_pattern, due.move, due.step, due.destination_name);
             -- The next build that starts there may already have another class for the listener.
-            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
-            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired')
+            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired, inbox)
+            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired'), max(d.inbox)
             FROM {{p}}outbox_declared d
             WHERE (d.type_pattern, d.move, d.name) = (due.type_pattern, due.move, due.destination_name)
                 AND d.label IS NOT NULL AND NOT EXISTS (

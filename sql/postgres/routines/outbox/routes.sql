@@ -412,6 +412,46 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_routes() RETURNS TABLE (type_pattern text
     ORDER BY 1, 2
 $$;
 
+-- Adds a declaration's routes. declarations.sql in sql/postgres/queries describes the argument. Each statement that
+-- changes routes rebuilds outbox_routing, so only the first route of a new destination has its own.
+CREATE OR REPLACE FUNCTION {{p}}outbox_routes_add(p_routes jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    route record;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    -- Routes to the present destinations come first, so that a new one cannot take their numbers.
+    INSERT INTO {{p}}outbox_route (type_pattern, destination)
+    SELECT r.type, t.destination
+    FROM jsonb_to_recordset(p_routes) r (type text, name text)
+    JOIN {{p}}outbox_destination t ON t.name = r.name
+    ON CONFLICT DO NOTHING;
+    FOR route IN
+        SELECT DISTINCT ON (r.name) r.type, r.name
+        FROM jsonb_to_recordset(p_routes) r (type text, name text)
+        WHERE r.name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+        ORDER BY r.name, r.type
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type, route.name);
+    END LOOP;
+    INSERT INTO {{p}}outbox_route (type_pattern, destination)
+    SELECT r.type, t.destination
+    FROM jsonb_to_recordset(p_routes) r (type text, name text)
+    JOIN {{p}}outbox_destination t ON t.name = r.name
+    ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name, unwanted)
+    SELECT r.type, r.name, r.unwanted IS TRUE
+    FROM jsonb_to_recordset(p_routes) r (type text, name text, unwanted boolean)
+    ON CONFLICT ON CONSTRAINT outbox_route_history_pkey DO UPDATE
+    SET unwanted = excluded.unwanted;
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+    SELECT r.type, r.name, r.place, true, r.place
+    FROM jsonb_to_recordset(p_routes) r (type text, name text, place text)
+    WHERE r.place IS NOT NULL AND NOT EXISTS (
+        SELECT FROM {{p}}outbox_known_handler k WHERE k.type_pattern = r.type AND k.name = r.name);
+END
+$$;
+
 -- Changes take turns until their commit, and each sees those before it; one with an older snapshot fails, as it must,
 -- at the row that all of them change. Producers wait for nobody here. Cost: the patterns, times those among them that
 -- end in *.

@@ -61,7 +61,7 @@ internal sealed record DeclaredHandler(
     string? From = null,
     string? FormerPlace = null,
     string? Inbox = null,
-    string? Fingerprint = null
+    string? OtherInboxes = null
 );
 
 internal sealed record DeclareArguments(
@@ -81,7 +81,7 @@ internal sealed record ScheduleState(
     [property: System.Text.Json.Serialization.JsonPropertyName("wait_ms")] long WaitMs
 );
 
-internal sealed record HandlerPlacement(List<string> RunsAt, string? Move, string? Past);
+internal sealed record HandlerPlacement(List<string> RunsAt, string? Move, string? FormerInbox, string? Past);
 
 internal sealed record MissingRoute(string Type, string Destination);
 

@@ -23,7 +23,7 @@ internal sealed class Delivery(
     private static readonly AsyncLocal<Delivery?> Ambient = new();
 
     // The inbox's rows beside the message's own.
-    private readonly List<(string Consumer, string Outcome)> claims = [];
+    private readonly List<(ModuleDefinition Inbox, string Consumer, string Outcome)> claims = [];
     private TransactionRecord? transaction;
     private TenantCheck? tenantCheck;
     private Exception? failure;
@@ -380,22 +380,22 @@ internal sealed class Delivery(
     private Task<string> AcceptAsync(TransactionRecord record)
     {
         if (record.Dialect != Dialect.Postgres)
-            return AcceptAsync(record, destination.Consumer, IsOrdered);
+            return AcceptAsync(record, Module, destination.Consumer, IsOrdered);
         claims.Clear();
         if (NamedLevel == IsolationLevel.Unspecified)
             locks = host.LocksOf(Module, record.Transaction.Connection!);
         return Inbox.AcceptAsync(new(host, Module), record, IsOrdered, locks, cancellationToken);
     }
 
-    private async Task<string> AcceptAsync(TransactionRecord record, string consumer, bool ordered)
+    private async Task<string> AcceptAsync(TransactionRecord record, ModuleDefinition inbox, string consumer, bool ordered = false)
     {
         var session = record.Session(async: true, cancellationToken);
         record.Involve(new(host, Module), enqueues: false);
         var (outcome, state) = await session
-            .Dialect.AcceptAsync(session, Module, consumer, context, ordered)
+            .Dialect.AcceptAsync(session, inbox, consumer, context, ordered)
             .ConfigureAwait(false);
         record.Wrote(state, null, []);
-        claims.Add((consumer, outcome));
+        claims.Add((inbox, consumer, outcome));
         return outcome;
     }
 
@@ -403,20 +403,20 @@ internal sealed class Delivery(
     {
         var session = transaction!.Session(async, token);
         var isSame = await Inbox.BeginAgainAsync(session).ConfigureAwait(false);
-        foreach (var (consumer, outcome) in claims)
+        foreach (var (inbox, consumer, outcome) in claims)
             isSame =
                 isSame
                 && (
                     await session
-                        .Dialect.AcceptAsync(session, Module, consumer, context, ordered: false)
+                        .Dialect.AcceptAsync(session, inbox, consumer, context, ordered: false)
                         .ConfigureAwait(false)
                 ).Outcome == outcome;
         return isSame;
     }
 
     /// <summary>
-    /// A message that is owed to an absent handler also goes to a destination of that handler's own. The commit that leaves the handler out says so in a row.
-    /// A duplicate without that row was committed with the handler, and so gets the inbox row of that destination.
+    /// A message that release 0.8.0 has recorded as owed to an absent class also goes to a destination of that class's own. The commit that leaves the class out says so in a row.
+    /// A duplicate without that row was committed with the class, and so gets the inbox row of that destination.
     /// </summary>
     private async Task RecordDebtsAsync(TransactionRecord record, bool isNew)
     {
@@ -429,9 +429,9 @@ internal sealed class Delivery(
             )
         )
         {
-            var isFirst = await AcceptAsync(record, $"{own}:owed", ordered: false).ConfigureAwait(false) == "new";
+            var isFirst = await AcceptAsync(record, Module, $"{own}:owed").ConfigureAwait(false) == "new";
             if (isFirst && !isNew)
-                await AcceptAsync(record, own, ordered: false).ConfigureAwait(false);
+                await AcceptAsync(record, Module, own).ConfigureAwait(false);
         }
     }
 
@@ -456,11 +456,28 @@ internal sealed class Delivery(
             var runsThere =
                 record is null || context.IsRecorded
                     ? host.Modules.Any(module => module.Routes.Contains(new(context.Name, other)))
-                    : await AcceptAsync(record, other, ordered: false).ConfigureAwait(false) != "new";
+                    : await AcceptAsync(record, Module, other).ConfigureAwait(false) != "new";
             if (runsThere)
                 due.RemoveAll(each => each.YieldsTo == other);
         }
+        foreach (var former in due.Select(each => each.FormerInbox).OfType<ModuleDefinition>().Distinct().ToList())
+        {
+            if (!await ClaimFormerInboxAsync(record!, former).ConfigureAwait(false))
+                due.RemoveAll(each => each.FormerInbox == former);
+        }
         return due;
+    }
+
+    /// <summary>Writes the rows that a build would write in which the handler is still in that module, as this destination's owner or as a guest.</summary>
+    private async Task<bool> ClaimFormerInboxAsync(TransactionRecord record, ModuleDefinition former)
+    {
+        var isNew = true;
+        foreach (var consumer in (string[])[destination.Name, $"{destination.Name}/{former.Name}"])
+        {
+            if (former.Schema != Module.Schema || consumer != destination.Consumer)
+                isNew &= await AcceptAsync(record, former, consumer).ConfigureAwait(false) == "new";
+        }
+        return isNew;
     }
 
     private async Task RunHandlersAsync(TransactionRecord? record)

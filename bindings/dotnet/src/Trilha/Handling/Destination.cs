@@ -9,6 +9,9 @@ internal sealed record Subscription(MessageDefinition Message, HandlerDefinition
     /// <summary>The handler's move in an outbox, whose relay says where each message runs.</summary>
     public string? Move { get; init; }
 
+    /// <summary>The module that the handler leaves in that move.</summary>
+    public ModuleDefinition? FormerInbox { get; init; }
+
     /// <summary>The handler's new destination, if no relay decides and it runs wherever a message arrives first.</summary>
     public string? YieldsTo { get; init; }
 }
@@ -44,31 +47,37 @@ internal sealed record Destination(
     public static Dictionary<string, Destination> AllOf(IReadOnlyList<ModuleDefinition> modules)
     {
         Dictionary<string, Destination> all = [];
+        var subscriptions = modules.ToDictionary(
+            module => module,
+            module => module.Handlers.SelectMany(handler => Subscribe(modules, module, handler)).ToList()
+        );
         foreach (var module in modules)
         {
-            var subscriptions = module.Handlers.SelectMany(handler => Subscribe(modules, module, handler)).ToList();
-            foreach (var name in module.Inboxes)
-                Add(name, module, null, At(name, subscriptions));
+            foreach (var name in module.Handlers.Select(handler => handler.Destination).Distinct())
+                Add(name, module, null, At(name, subscriptions[module]));
             foreach (var (name, transport) in module.Transports)
                 Add(name, module, transport, []);
         }
+        // A former destination that another module still has stays that module's.
+        foreach (var module in modules)
+        foreach (var moving in module.Handlers)
+        {
+            if (moving.MovingFrom is not { } name)
+                continue;
+            if (!all.TryGetValue(name, out var former))
+                Add(name, module, null, At(name, subscriptions[module]));
+            else if (former.Transport is not null)
+                throw new InvalidOperationException(
+                    $"{moving.Handler.Name} cannot move from \"{name}\", which is a transport and has no inbox. Remove movingFrom."
+                );
+        }
         return all;
 
-        void Add(string name, ModuleDefinition module, Type? transport, IEnumerable<Subscription> subscriptions)
+        void Add(string name, ModuleDefinition module, Type? transport, IEnumerable<Subscription> here)
         {
-            HandlerLevels.RequireAgreement(subscriptions, module);
-            if (!all.TryAdd(name, new(name, module, transport, ByMessage(subscriptions))))
+            HandlerLevels.RequireAgreement(here, module);
+            if (!all.TryAdd(name, new(name, module, transport, ByMessage(here))))
             {
-                if (
-                    module.Handlers.Concat(all[name].Module.Handlers).FirstOrDefault(each => each.MovingFrom == name) is
-                    { } moving
-                )
-                {
-                    throw new InvalidOperationException(
-                        $"{moving.Handler.Name} cannot move from \"{name}\", which is another module's or a transport. A handler commits with its own module's inbox. "
-                            + "Add it as a new handler under another class name, and retire the old one."
-                    );
-                }
                 throw new InvalidOperationException(
                     $"The destination \"{name}\" is declared twice. Call Transport or HandleAt for it in one module only, with a name that no module with handlers has."
                 );
@@ -81,8 +90,14 @@ internal sealed record Destination(
     {
         foreach (var moving in AllSubscriptions.Where(each => each.Handler.MovingFrom is not null))
         {
-            // One inbox row stands for all of a destination's handlers of a message, so they can only arrive there together.
             var (handler, name) = (moving.Handler, moving.Message.Name);
+            if (all[handler.MovingFrom!].Module != Module)
+            {
+                throw new InvalidOperationException(
+                    $"{handler.Handler.Name} moves from the module \"{all[handler.MovingFrom!].Module.Name}\", which needs a relay. Let its sender finish \"{handler.MovingFrom}\" and change the destination, and remove movingFrom."
+                );
+            }
+            // One inbox row stands for all of a destination's handlers of a message, so they can only arrive there together.
             if (
                 all[handler.Destination]
                     .Subscriptions[name]

@@ -105,10 +105,10 @@ public sealed class TrilhaBuilder<TContext>
     /// <summary>Handles a message in this module's transaction and inbox. Several handlers of one message run in order, and commit together; <see cref="HandleAt"/> separates them.</summary>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
-    /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
+    /// <param name="movingFrom">The destination at which the handler ran until now, which may be another module's in the same database. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
-    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Only a class that shares its destination, and is moving or retiring, may need it.</param>
     /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
         string? name = null,
@@ -136,10 +136,10 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="destination">A name that no other module uses. It is stored, so a change needs <paramref name="movingFrom"/>.</param>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
-    /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
+    /// <param name="movingFrom">The destination at which the handler ran until now, which may be another module's in the same database. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
-    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Only a class that shares its destination, and is moving or retiring, may need it.</param>
     /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
