@@ -29,6 +29,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'destinations' : ['Destination'],
     'added-handlers' : ['AddedHandler'],
     'moved-handlers' : ['MovedHandler'],
+    'module-moves' : ['ModuleMove'],
     'renamed-handlers' : ['RenamedHandler', 'RetiredHandler'],
     'processes' : ['Process'],
     'crashes' : ['Crash'],

@@ -1029,6 +1029,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_worker_build(text, text, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_follow_builds(boolean, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_declare_routes(text, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_routes_add(jsonb)', '', 'EXECUTE', ''),
     ('function', 'outbox_builds_gone(boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_delete(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_fetch_state(smallint, bigint[])', 'relay', 'EXECUTE', ''),
@@ -1565,6 +1566,9 @@ CREATE FUNCTION billing.outbox_route_states() RETURNS TABLE(type_pattern text, d
 CREATE FUNCTION billing.outbox_routes() RETURNS TABLE(type_pattern text, destination text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_routes_add(p_routes jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_routing_renew() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -2037,6 +2041,7 @@ CREATE TABLE billing.outbox_declared (
     role text NOT NULL,
     move text,
     label text,
+    inbox text DEFAULT ''::text NOT NULL,
     CONSTRAINT outbox_declared_role_known CHECK ((role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text, 'route'::text, 'owner'::text])))
 );
 CREATE TABLE billing.outbox_ended_listener (

@@ -394,41 +394,9 @@ WHERE NOT EXISTS (
         AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.lineage = b.lineage)));
 
 CREATE VIEW billing_outbox_debt_due AS
-WITH absent AS MATERIALIZED (
-    SELECT e.*, substr(e.destination_name, 1, 24) || '-' || e.label AS own_name
-    FROM billing_outbox_ended_listener e
-    WHERE EXISTS (
-            SELECT 1
-            FROM billing_outbox_runs_at r
-            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name)
-        AND NOT EXISTS (
-            SELECT 1
-            FROM billing_outbox_runs_at r
-            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name
-                AND (r.lineage = e.lineage OR r.move = e.move))
-        AND NOT EXISTS (
-            SELECT 1
-            FROM billing_outbox_ended_listener o
-            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.lineage = e.lineage
-                AND (o.ended_us, o.build) > (e.ended_us, e.build))
-)
-SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place, a.lineage,
-    a.ended_us AS until_us, coalesce(
-        (SELECT min(m.move)
-        FROM billing_outbox_move m
-        WHERE m.type_pattern = a.type_pattern AND (m.move = a.move OR (a.move IS NULL
-            AND m.destination_name = a.destination_name
-            AND instr(char(10) || m.places, char(10) || a.lineage || char(10)) > 0))),
-        a.own_name || '>' || a.destination_name) AS move
-FROM absent a
-WHERE EXISTS (
-        SELECT 1
-        FROM billing_outbox_destination t
-        CROSS JOIN billing_outbox_lane l ON l.destination = t.destination
-        CROSS JOIN billing_outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
-        WHERE t.name = a.destination_name AND (g.destinations >> t.destination) & 1 = 1 AND g.created_us <= a.ended_us
-            AND (a.type_pattern = g.message_type OR (substr(a.type_pattern, length(a.type_pattern)) = '*'
-                AND substr(g.message_type, 1, length(a.type_pattern) - 1) || '*' = a.type_pattern)));
+SELECT b.type_pattern, b.destination_name, b.shared_name, b.place, b.lineage, b.until_us, b.move
+FROM billing_outbox_debt b
+WHERE 0;
 
 CREATE VIEW billing_outbox_debt_obstacle AS
 SELECT CASE WHEN t.name IS NULL THEN 'owed_unplaced' ELSE 'owed' END AS kind, b.type_pattern,
@@ -464,7 +432,7 @@ CREATE TABLE billing_outbox_declared (
     lineage      TEXT NOT NULL, -- as in outbox_known_handler
     role         TEXT NOT NULL,
     move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
-    label        TEXT,          -- of one that may share its destination: ends the name of one of its own
+    label        TEXT, inbox TEXT NOT NULL DEFAULT '',          -- of one that may share its destination: ends the name of one of its own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 ) STRICT, WITHOUT ROWID;

@@ -45,6 +45,8 @@ foreach store : ['sqlite', 'postgresql']
   test('costs-transition-' + store, python, args : [files('test_transition.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
+test('costs-declaration', python, args : [files('test_declaration.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
+  depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)
 test('costs-enqueue', python, args : [files('test_enqueue.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)
 test('costs-repairs-postgresql', python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
   depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)

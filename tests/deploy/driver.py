@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 
 from deploy.database import SCHEMA, Database
-from deploy.histories import TYPES, Build, History, changed
+from deploy.histories import TYPES, Build, History
 from deploy.hosts import Host, Launch, Replica
 from deploy.oracle import Effect, Message, Oracle
 from support import postgres, wait_until
@@ -80,7 +80,7 @@ class Run(contextlib.ExitStack):
         is_release = number >= newest and build != stored
         self.released = (number, build) if is_release else self.released
         files = self.folder / f"{len(self.launched) + 1:02}-{name}"
-        replica = self.host.start(Launch(build, number, self.database, self.service.url, files, migrates_from=stored if is_release else None, **options))
+        replica = self.host.start(Launch(build, self.database, self.service.url, files, migrates_from=stored if is_release else None, **options))
         self.callback(replica.close)
         self.launched.append(replica)
         return replica
@@ -98,6 +98,7 @@ class Run(contextlib.ExitStack):
                 self.live[name] = replica
                 if has_relay:
                     self.oracle.started(replica.launch.build)
+                self.oracle.note_builds(self.relays(), before)
 
     def step_web(self, *names: str) -> None:
         self.step_start(*names, has_relay=False)
@@ -112,9 +113,7 @@ class Run(contextlib.ExitStack):
         build, before = self.builds[int(number)], {each.key: each.name for each in self.builds[int(number) - 1]}
         renamed = [each for each in build if before.get(each.key, each.name) != each.name]
         without = tuple(dataclasses.replace(each, formerly=None) if each in renamed else each for each in build)
-        heirs = [each for each in without if each.like and each.names_class and not each.refactored]
-        lines = [*(self.host.line.format(each.formerly) for each in renamed), *(f'renamedFrom: "{each.feature.title()}`' for each in heirs)]
-        without = changed(without, heirs, names_class=False)
+        lines = [self.host.line.format(each.formerly) for each in renamed]
         replica = self.launch(f"forgets{number}", int(number), without)
         if self.becomes_ready(replica):
             self.faults.append(f"build {number} starts without its line")
@@ -124,8 +123,10 @@ class Run(contextlib.ExitStack):
             self.faults.append(f"the refusal of build {number} lacks its line:\n{replica.log()[-2000:]}")
 
     def leave(self, name: str) -> Replica:
+        before = self.effects()
         with self.sending:
             replica = self.live.pop(name)
+            self.oracle.note_builds(self.relays(), before)
         assert replica.process.poll() is None, f"{name} ended by itself:\n{replica.log()[-2000:]}"
         return replica
 

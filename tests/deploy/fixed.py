@@ -9,7 +9,7 @@ DEPOT = Handler("stock", PLACED, "depot", formerly="stock")
 MAIL = Handler("mail", PLACED, MODULE)
 TAX = Handler("tax", PLACED, MODULE)
 STOCK_LIKE_MAIL = dataclasses.replace(STOCK, like="mail")
-RENAMED_LEDGER = (Handler("ledger", PLACED, MODULE, refactored=True, names_class=True), Handler("ledger", PAID, MODULE, refactored=True))
+RENAMED_LEDGER = tuple(dataclasses.replace(each, refactored=True) for each in LEDGER)
 
 FIXED: dict[str, tuple[str, History]] = {
     "a_second_handler_of_a_message_gets_all_that_its_build_is_owed": ("dotnet", History(
@@ -36,21 +36,21 @@ FIXED: dict[str, tuple[str, History]] = {
     "a_type_that_is_added_after_a_reverted_rename_keeps_the_order": ("serve", History(
         ((*LEDGER, STOCK), (*LEDGER, DEPOT), (*LEDGER, STOCK, Handler("stock", PAID, "stock"))),
         "start a1; start b2; stop a1; settle; start c3; stop b2; jam order.placed; send 20")),
-    "a_second_handler_gets_the_messages_that_waited_through_its_rollback": ("dotnet", History(
+    "messages_that_wait_through_the_rollback_of_a_second_class_reach_the_first": ("dotnet", History(
         (LEDGER, (*LEDGER, Handler("stock", PLACED, MODULE))),
         "start a1; start b2; jam order.placed; send 20; stop b2; unjam; drain; start c2; stop a1")),
-    "a_handler_that_is_added_beside_a_renamed_class_keeps_its_backlog_through_a_rollback": ("dotnet", History(
+    "a_class_that_is_renamed_beside_a_new_one_repeats_nothing_after_a_rollback": ("dotnet", History(
         (LEDGER, (MAIL, *RENAMED_LEDGER)),
         "start a1; start b2; jam order.placed; send 20; stop b2; unjam; drain; start c2; stop a1")),
-    "a_rollback_over_a_renamed_class_and_an_addition_keeps_the_backlog": ("dotnet", History(
-        (LEDGER, tuple(dataclasses.replace(each, names_class=False) for each in RENAMED_LEDGER), (MAIL, *RENAMED_LEDGER)),
+    "a_rollback_over_a_renamed_class_and_an_addition_repeats_nothing": ("dotnet", History(
+        (LEDGER, RENAMED_LEDGER, (MAIL, *RENAMED_LEDGER)),
         "start a1; start b2; stop a1; start c3; stop b2; jam order.placed; send 20; start d1; stop c3; unjam; drain; start e3; stop d1")),
     "a_handler_and_the_retired_one_that_it_replaces_both_get_their_messages": ("dotnet", History(
         ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), TAX)),
         "start a1; jam order.placed; start b2; send 20; stop a1; settle")),
     "a_class_that_takes_the_name_of_the_handler_that_it_replaced_repeats_nothing": ("dotnet", History(
-        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), TAX), (*LEDGER, dataclasses.replace(TAX, like="mail", names_class=True))),
-        "start a1; start b2; stop a1; settle; drain; forget 3; start c3; jam order.placed; send 20; stop b2; unjam; drain; start d2; stop c3")),
+        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), TAX), (*LEDGER, dataclasses.replace(TAX, like="mail"))),
+        "start a1; start b2; stop a1; settle; drain; start c3; jam order.placed; send 20; stop b2; unjam; drain; start d2; stop c3")),
     "a_class_that_is_renamed_at_one_of_its_two_destinations_repeats_nothing": ("dotnet", History(
         ((*LEDGER, MAIL, STOCK_LIKE_MAIL), (*LEDGER, dataclasses.replace(MAIL, refactored=True), STOCK_LIKE_MAIL)),
         "start a1; start b2; jam order.placed; send 20; stop a1; unjam; drain; start c1; stop b2")),

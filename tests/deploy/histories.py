@@ -87,7 +87,7 @@ class Generator:
 
     def add_beside(self, build: Build, old: list[Handler]) -> Build | None:
         one = self.random.choice(old)
-        # If another build has a third class in its place, the two are one handler whose class was renamed.
+        # If another build has a third class in its place, each message runs only one of the two.
         has_rival = any((each.type, each.name) == (one.type, one.name) and each.key not in {own.key for own in old} for other in self.builds for each in other)
         if self.host != "dotnet" or one.retired or one.from_start or one.formerly or has_rival:
             return None
@@ -147,15 +147,15 @@ class Generator:
         return following and changed(following, [each for each in old if (each.type, each.name) == (following[-1].type, following[-1].name)][:1], retired=True)
 
     def with_class_lines(self, build: Build) -> Build:
-        """A renamed class needs its line if the builds differ in its neighbours, one of them is renamed too, or its former class gets a new destination."""
-        def neighbours(one: Handler, of: Build) -> frozenset[str]:
-            return frozenset(each.feature for each in of if each.type == one.type and each.name in (one.name, one.formerly))
+        """A renamed class needs its line only if it shares a name with a class that moves or retires in some build, or is that class."""
+        everyone = [each for other in self.builds for each in other]
 
-        renamed = tuple(each for each in build if each.refactored)
-        reused = {each.like for each in build if each not in self.builds[-1]}
-        unclear = [each for each in renamed
-                   if each.feature in reused or len({neighbours(each, other) for other in (*self.builds, build)}) > 1 or len(neighbours(each, renamed)) > 1]
-        return changed(build, unclear, names_class=True) if self.host == "dotnet" else build
+        def needs_line(one: Handler) -> bool:
+            names = {each.name for each in everyone if each.key == one.key}
+            sharing = {each.key for each in everyone if each.type == one.type and each.name in names}
+            return len(sharing) > 1 and any(each.key in sharing and (each.formerly or each.retired) for each in everyone)
+
+        return changed(build, [each for each in build if each.refactored and needs_line(each)], names_class=True) if self.host == "dotnet" else build
 
     def is_valid(self, build: Build | None) -> bool:
         """In a file of trilha serve, only one destination may name a former one."""
@@ -170,7 +170,7 @@ class Generator:
             while (old := [each for each in build if each in base]) and not self.is_valid(following := self.random.choice(changes)(build, old)):
                 pass
             build = following if old else build
-        return self.with_class_lines(build)
+        return build
 
     def step(self, *words: object) -> None:
         self.steps.append(" ".join(map(str, words)))
@@ -263,10 +263,10 @@ class Generator:
             self.roll(len(self.builds))
         if self.steps[-1] != "settle":
             self.step("settle")
-        # What an absent handler is owed waits for its return.
+        # The messages of an absent handler wait for its return.
         if len(self.builds) == 3 and {each.key for each in self.builds[1]} - {each.key for each in self.builds[2]}:
             self.start(2)
-        return History(tuple(self.builds), "; ".join(self.steps))
+        return History(tuple(map(self.with_class_lines, self.builds)), "; ".join(self.steps))
 
 
 def generated(host: str, seed: int) -> History:

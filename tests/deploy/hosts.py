@@ -5,8 +5,6 @@ import json
 import os
 import pathlib
 import re
-import shutil
-import struct
 import subprocess
 import urllib.parse
 from typing import Any
@@ -24,7 +22,6 @@ ROOT = HERE.parents[1]
 @dataclasses.dataclass(frozen=True)
 class Launch:
     build: Build
-    number: int  # of that build
     database: Database
     receiver: str  # the URL of the service that gets effects outside the database
     files: pathlib.Path  # with a suffix, the name of each file of this process
@@ -89,32 +86,17 @@ class Nest:
 class Dotnet:
     line = 'movingFrom: "{}"'
 
-    def __init__(self, build: pathlib.Path, scratch: pathlib.Path) -> None:
+    def __init__(self, build: pathlib.Path) -> None:
         use_sdk()
         built = subprocess.run([ROOT / "bindings/dotnet/scripts/build", build, HERE / "dotnet"], capture_output=True, text=True, check=False)
         assert built.returncode == 0, built.stdout[-4000:]
-        self.programs = {number: self.compiled_again(build / "dotnet/bin/Shop/debug", scratch / f"shop-{number}", number) for number in (1, 2, 3)}
-
-    @staticmethod
-    def compiled_again(output: pathlib.Path, folder: pathlib.Path, number: int) -> pathlib.Path:
-        """Each release has its own module version id, which is the first entry of the assembly's GUID heap."""
-        folder.mkdir()
-        for each in output.iterdir():
-            if each.name in ("Shop", "Shop.dll"):
-                shutil.copy(each, folder)
-            else:
-                (folder / each.name).symlink_to(each)
-        image = bytearray((folder / "Shop.dll").read_bytes())
-        metadata = image.index(b"BSJB")
-        image[metadata + struct.unpack_from("<I", image, image.index(b"#GUID\0", metadata) - 8)[0]] = number
-        (folder / "Shop.dll").write_bytes(image)
-        return folder / "Shop"
+        self.program = build / "dotnet/bin/Shop/debug/Shop"
 
     def start(self, launch: Launch) -> Replica:
         database, url = launch.database, urllib.parse.urlsplit(launch.database.url)
         store = (f"Data Source={database.file}" if database.is_sqlite
                  else f"Host={url.hostname};Port={url.port};Username={url.username};Password={url.password};Database={url.path[1:]}")
-        return Replica(launch, self.programs[launch.number], launch.settings(store))
+        return Replica(launch, self.program, launch.settings(store))
 
 
 class Instance(Replica):

@@ -53,6 +53,16 @@ class Oracle:
         absent = added - present
         self.unattended |= {(feature, number) for number, message in self.messages.items() for feature, type in absent if type == message.type} - had
 
+    def note_builds(self, live: list[Build], effects: list[Effect]) -> None:
+        """A message runs the classes of the build that takes it. So a class loses what waits while its name runs without it.
+
+        Call it whenever the live builds have changed, with the effects from before that change."""
+        present = {each.key for build in live for each in build}
+        for key, waiting in self.missing(effects).items():
+            neighbours = {other for build in self.builds for other, name in build.items() if other[1] == key[1] and name == build.get(key)}
+            if key not in present and neighbours & present:
+                self.owed[key].difference_update(waiting)
+
     def key_of(self, effect: Effect) -> Key:
         return effect.feature, self.messages[effect.number].type
 

@@ -13,7 +13,7 @@ import threading
 
 from deploy.driver import Run
 from deploy.fixed import FIXED, LEDGER
-from deploy.histories import PAID, PLACED, Handler, History, generated
+from deploy.histories import MODULE, PAID, PLACED, Handler, History, generated
 from deploy.hosts import Dotnet, Host, Nest, Serve
 from deploy.oracle import Effect, Message, Oracle
 from support import tap
@@ -32,7 +32,7 @@ PREPARING = threading.Lock()
 def prepared() -> Host:
     if HOST == "nestjs":
         return Nest(sys.argv[4] if sys.argv[4:] else None, pathlib.Path(SCRATCH.name))
-    return Dotnet(BUILD, pathlib.Path(SCRATCH.name)) if HOST == "dotnet" else Serve(BUILD / "trilha")
+    return Dotnet(BUILD) if HOST == "dotnet" else Serve(BUILD / "trilha")
 
 
 def check(name: str, store: str, history: History) -> None:
@@ -59,6 +59,17 @@ def test_the_oracle_finds_a_lost_a_repeated_and_a_reordered_effect() -> None:
         assert oracle.faults(wrong), wrong
     for again in (Effect("ledger", 1, "m1"), Effect("ledger", 1, "other", kills=1), Effect("ledger", 2, "m2", kills=1), Effect("ledger", 3, "m3")):
         assert oracle.faults([placed, paid, past, again]), again
+
+
+def test_the_oracle_excuses_a_class_only_while_its_name_runs_without_it() -> None:
+    later = (*LEDGER, Handler("mail", PLACED, MODULE), Handler("stock", PLACED, "stock"))
+    oracle = Oracle([LEDGER, later])
+    oracle.enqueued(Message(1, PLACED, 0), [later], kills=0)
+    for live in ([], [LEDGER, later]):
+        oracle.note_builds(live, [])
+    assert {feature for feature, _ in oracle.missing([])} == {"ledger", "mail", "stock"}
+    oracle.note_builds([LEDGER], [])
+    assert {feature for feature, _ in oracle.missing([])} == {"ledger", "stock"}
 
 
 def main() -> None:

@@ -199,6 +199,8 @@ static void a_build_that_cannot_start_again_keeps_only_what_waited_at_its_end(vo
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(waiting_messages_go_on_without_a_class_that_was_rolled_back),
+      TEST(builds_with_renamed_classes_take_each_others_messages),
+      TEST(a_rollback_follows_classes_that_were_renamed_while_they_all_moved),
       TEST(a_move_needs_its_line_also_if_another_process_runs_the_former_destination),
       TEST(a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived),
       TEST(a_retired_class_that_is_renamed_needs_its_line_and_keeps_its_end),

@@ -144,6 +144,7 @@ static void a_rolled_back_build_follows_the_move(void **state) {
   const build *old = DECLARE(w, HANDLER(PLACED, "a", "Billing"));
   enqueue(w, PLACED, "k");
   assert_string_equal(deliver(w, old, "b"), "");
+  assert_one_waits(w);
   assert_string_equal(deliver(w, old, "ba"), "a:k1 b:k2 ");
 }
 

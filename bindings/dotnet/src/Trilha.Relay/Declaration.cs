@@ -152,7 +152,9 @@ internal sealed class Declaration
                     : each with
                     {
                         Move = pair.Second.Move,
-                        FormerInbox = host.Modules.FirstOrDefault(module => module.StoredName == pair.Second.FormerInbox),
+                        FormerInbox = host.Modules.FirstOrDefault(module =>
+                            module.StoredName == pair.Second.FormerInbox
+                        ),
                     }
             )
         ).ToLookup(each => each.Name, each => each.Subscription);

@@ -387,7 +387,12 @@ internal sealed class Delivery(
         return Inbox.AcceptAsync(new(host, Module), record, IsOrdered, locks, cancellationToken);
     }
 
-    private async Task<string> AcceptAsync(TransactionRecord record, ModuleDefinition inbox, string consumer, bool ordered = false)
+    private async Task<string> AcceptAsync(
+        TransactionRecord record,
+        ModuleDefinition inbox,
+        string consumer,
+        bool ordered = false
+    )
     {
         var session = record.Session(async: true, cancellationToken);
         record.Involve(new(host, Module), enqueues: false);

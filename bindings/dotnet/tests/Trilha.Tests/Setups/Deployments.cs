@@ -19,13 +19,14 @@ public abstract class Deployments
         public async Task<App> StartAsync(
             Func<TrilhaBuilder<BudgetDb>, TrilhaBuilder<BudgetDb>> handlers,
             string? route = null,
-            string module = "budget"
+            string module = "budget",
+            Func<TrilhaBuilder<PurchasingDb>, TrilhaBuilder<PurchasingDb>>? purchasing = null
         )
         {
             App app = new(Database)
             {
                 BudgetName = module,
-                Purchasing = t => t.Message<Approved>("order.approved", to: route ?? module),
+                Purchasing = t => (purchasing?.Invoke(t) ?? t).Message<Approved>("order.approved", to: route ?? module),
                 Budget = t => handlers(IsOrdered ? t.UseOrderedInbox() : t),
                 Register = services => services.AddSingleton(Bug),
                 Handle = call => Task.FromResult(call.Reserve()),
@@ -120,16 +121,6 @@ public abstract class Deployments
     }
 
     protected sealed class Prediction(BudgetDb db, Bug bug) : Forecast(db, bug);
-
-    /// <summary>The handlers commit, and the outbox never learns of it, as after a kill.</summary>
-    protected sealed class LosesItsAnswer : IMessageMiddleware
-    {
-        public async Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
-        {
-            await next();
-            throw new InvalidOperationException("The answer is lost.");
-        }
-    }
 
     protected sealed class Resting : Idle;
 

@@ -155,7 +155,7 @@ public class DestinationTests
                 "would never run" => t.HandleAt<Approved, Forecast>("forecast"),
                 "would run twice" => t.HandleAt<Approved, Scripted>("forecast", movingFrom: "budget"),
                 "is declared twice" => t.HandleAt<Exported, Scripted>("erp"),
-                "cannot move from" => t.Handle<Approved, Forecast>(movingFrom: "purchasing"),
+                "cannot move from" => t.Handle<Approved, Forecast>(movingFrom: "erp"),
                 "is retired, but" => t.HandleAt<Approved, Forecast>("forecast", retired: true),
                 "differ in movingFrom" => t.Handle<Approved, Forecast>(movingFrom: "forecast"),
                 _ => t.Handle<Approved, Forecast>(from: DateTimeOffset.MinValue),

@@ -96,42 +96,6 @@ public class MovedHandlerTests : Deployments
     }
 
     [Theory, EveryCase]
-    public async Task A_destination_cannot_move_to_another_module(Store store)
-    {
-        await using Site site = new(store);
-        site.Migrate("add", "forecast");
-        await site.StartAsync(t => t.HandleAt<Approved, Idle>("forecast"), "forecast");
-        await using App moved = new(site.Database)
-        {
-            Purchasing = t =>
-                t.Message<Approved>("order.approved", to: "forecast").HandleAt<Approved, Idle>("forecast"),
-        };
-        await moved.StartRelayAsync().IsRefused("'forecast' has its inbox in the module 'budget'");
-    }
-
-    [Theory, EveryCase]
-    public async Task A_rollback_runs_a_handler_at_a_destination_of_another_module(Store store)
-    {
-        await using Site site = new(store);
-        site.Migrate("add", "forecast");
-        await (await site.StartAsync(t => t.HandleAt<Approved, Forecast>("forecast"), "forecast")).Host.StopAsync();
-        // As after release 0.7.0, which stored nothing about the handlers of another application.
-        site.Database.Query("UPDATE outbox_purchasing.outbox_known_handler SET inbox = ''");
-        site.Migrate("add", "purchasing");
-        site.Migrate("remove", "forecast");
-        await using App merged = new(site.Database)
-        {
-            Purchasing = t => t.Message<Approved>("order.approved").Handle<Approved, Idle>(movingFrom: "forecast"),
-        };
-        await merged.StartRelayAsync();
-        await site.UntilMovedAsync("purchasing");
-        await merged.Host.StopAsync();
-
-        await site.SendAsync(await site.StartAsync(t => t.HandleAt<Approved, Forecast>("forecast"), "forecast"), 4);
-        await site.AssertHandledOnceAsync();
-    }
-
-    [Theory, EveryCase]
     public async Task A_route_that_an_operator_removed_returns_with_its_build(Store store)
     {
         await using Site site = new(store);

@@ -17,35 +17,34 @@ public class RenamedHandlerTests : Deployments
     }
 
     [Theory, EveryCase]
-    public async Task A_class_that_is_renamed_beside_a_new_one_is_refused_without_its_line(Store store)
-    {
-        await using Site site = new(store);
-        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
-        await site.StartAsync(t => t.Handle<Approved, Idle>().Handle<Approved, Prediction>())
-            .IsRefused($"renamedFrom: \"{typeof(Forecast)}\"");
-        site.Bug.IsPresent = true;
-        var updated = await site.StartAsync(t =>
-            t.Handle<Approved, Idle>().Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")
-        );
-        await site.SendAsync(updated, 4);
-        await updated.Host.StopAsync();
-        site.Bug.IsPresent = false;
-        await old.FindingAsync(finding => finding.Kind == "handler_absent" && finding.Text.Contains("Idle"));
-        await old.UntilAsync(() => site.Handled.Count == 4);
-    }
-
-    [Theory, EveryCase]
-    public async Task Two_classes_that_are_renamed_at_once_need_one_line(Store store)
+    public async Task Two_classes_that_are_renamed_at_once_need_no_line(Store store)
     {
         await using Site site = new(store);
         var old = await site.StartAsync(t => t.Handle<Approved, Forecast>().Handle<Approved, Idle>());
-        await site.StartAsync(t => t.Handle<Approved, Resting>().Handle<Approved, Prediction>())
-            .IsRefused($"\"{typeof(Forecast)}\"");
-        var updated = await site.StartAsync(t =>
-            t.Handle<Approved, Resting>().Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")
-        );
+        var updated = await site.StartAsync(t => t.Handle<Approved, Resting>().Handle<Approved, Prediction>());
         await site.SendAsync(old, 3);
         await site.SendAsync(updated, 3);
+        await site.AssertHandledOnceAsync();
+    }
+
+    [Theory, EveryCase]
+    public async Task A_class_that_is_renamed_while_it_moves_to_a_shared_name_needs_its_line(Store store)
+    {
+        await using Site site = new(store);
+        site.Migrate("add", "forecast");
+        site.Bug.IsPresent = true;
+        var old = await site.StartAsync(t => t.HandleAt<Approved, Forecast>("forecast"), "forecast");
+        await site.SendAsync(old, 4);
+        await old.Host.StopAsync();
+        site.Migrate("remove", "forecast");
+        await (await site.StartAsync(t => t.Handle<Approved, Forecast>(movingFrom: "forecast"))).Host.StopAsync();
+
+        await site.StartAsync(t => t.Handle<Approved, Prediction>()).IsRefused($"renamedFrom: \"{typeof(Forecast)}\"");
+        site.Bug.IsPresent = false;
+        await site.SendAsync(
+            await site.StartAsync(t => t.Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")),
+            3
+        );
         await site.AssertHandledOnceAsync();
     }
 

@@ -32,7 +32,8 @@ public class RetiredHandlerTests : Deployments
             site.Migrate("remove", "budget", message);
         }
         var updated = await site.StartAsync(
-            t => t.Handle<Approved, Prediction>(retired: true).RenamedFrom("budget"),
+            t =>
+                t.Handle<Approved, Prediction>(retired: true, renamedFrom: $"{typeof(Forecast)}").RenamedFrom("budget"),
             module: "funds"
         );
         await site.SendAsync(updated, 5);
@@ -42,29 +43,6 @@ public class RetiredHandlerTests : Deployments
         site.Bug.IsPresent = false;
         await site.AssertHandledOnceAsync();
         Assert.Contains("after its end", updated.Reservations);
-    }
-
-    [Theory, EveryCase]
-    public async Task A_deleted_handler_that_returns_retired_finishes_its_backlog(Store store)
-    {
-        await using Site site = new(store);
-        site.Bug.IsPresent = true;
-        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
-        await site.SendAsync(old, 4);
-        await old.Host.StopAsync();
-        var without = await site.StartAsync(t => t);
-        await without.UntilAsync(() => without.Reservations.Count == 4);
-        await without.FindingAsync(finding =>
-            finding.Kind == "handler_absent" && finding.Text.Contains("retired: true")
-        );
-        await without.Host.StopAsync();
-        site.Bug.IsPresent = false;
-        var retiring = await site.StartAsync(t => t.Handle<Approved, Forecast>(retired: true));
-        await retiring.SendAsync(new Approved("after its end"));
-        await site.AssertHandledOnceAsync();
-        Assert.DoesNotContain(await retiring.Get<TrilhaRelay>().CheckHealthAsync(), each =>
-            each.Kind == "handler_absent"
-        );
     }
 
     [Theory, EveryCase]
