@@ -380,11 +380,13 @@ static bool has_moved_on(const matching *m, const trilha_known_handler *known) {
   return false;
 }
 
-/* The second sign: the type gets a new name while it loses the route of a handler that neither moves nor retires. */
+/* The second sign: a name gains a handler of the type, which loses the route of one that neither moves nor retires. */
 static trilha_status refuse_swapped_route(const matching *m, const trilha_declared *item) {
   const trilha_known_handler *lost = NULL;
-  for (const trilha_known_handler *k = m->history->known; item->place.size > 0 && k != NULL; k = k->next) {
-    if (known_at(k, item->type_pattern, item->name)) return TRILHA_OK;
+  if (item->place.size == 0 || was_declared(m, item, item->name) ||
+      count_declared(m, item->type_pattern, item->name) <= count_known(m, item->type_pattern, item->name))
+    return TRILHA_OK;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next) {
     if (!k->is_latest || k->is_retired || !trilha_text_equal(k->type_pattern, item->type_pattern)) continue;
     const trilha_past_route *route = trilha_past_route_of(m->history, k->type_pattern, k->name);
     if (route != NULL && route->is_leaving && count_declared(m, k->type_pattern, k->name) == 0 && !has_moved_on(m, k))

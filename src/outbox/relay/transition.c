@@ -21,7 +21,7 @@
  * Retired. A retired handler that shares its destination has no route to lose. So it is elsewhere for the messages
  * that were enqueued after the last build that had it in service, under the name "PLACE>".
  *
- * Owed. When the last such build has ended, the handler that the others lack is owed the messages that waited then
+ * Owed. Release 0.8.0 recorded the messages that waited when the last build with a class ended as owed to that class
  * (outbox_debt). Before such a message is sent, it gets a destination of that handler's own, which is a step of its
  * move. No message waits for an absent handler. At its own destination a message waits until the shared one has
  * finished it: only the host there can tell whether the handler took part in a commit that was never settled.

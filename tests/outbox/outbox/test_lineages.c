@@ -59,6 +59,8 @@ static void a_new_name_is_refused_while_a_live_build_keeps_a_route_that_a_migrat
   remove_as_a_migration(&w, "a");
   assert_true(
       refuses(&w, BUILD(ITEM(LISTENER, "b", "Billing.Bill", ), ROUTE("b")), "HANDLER_RENAMED", "formerly: 'a'"));
+  assert_true(
+      refuses(&w, BUILD(ITEM(LISTENER, "c", "Index", ), ITEM(LISTENER, "c", "Bill", )), "HANDLER_RENAMED", "'a'"));
   start(&w, "the other again", BUILD(ITEM(LISTENER, "c", "Search", ), ROUTE("c")));
   start(&w, "replaces", BUILD(ITEM(RETIRED, "a", "Sales.Bill", INBOX("sales")), ITEM(LISTENER, "b", "Billing.Bill", )));
   start(&w, "a third application", BUILD(ITEM(LISTENER, "d", "Mail", )));

@@ -110,6 +110,7 @@ public abstract class Deployments
     protected sealed class Bug
     {
         public bool IsPresent { get; set; }
+        public int LosesAnswersFrom { get; set; } = int.MaxValue;
     }
 
     protected class Forecast(BudgetDb db, Bug bug) : IMessageHandler<Approved>

@@ -39,35 +39,26 @@ public class ModuleMoveTests : Deployments
         await site.AssertHandledOnceAsync();
     }
 
-    /// <summary>A resend is what a build meets after the other one was killed between its commit and the settlement.</summary>
+    /// <summary>Each build commits one message of each aggregate without settling it. The first nine went to the former name.</summary>
     [Theory, EveryCase]
     public async Task Neither_build_repeats_what_the_other_has_committed(Store store, bool fromModule, bool toModule)
     {
         var (from, to) = (fromModule ? "purchasing" : "planning", toModule ? "budget" : "forecast");
         await using Site site = new(store);
-        var since = DateTimeOffset.UtcNow.AddMinutes(-1);
-        var old = await StartOldAsync(site, from);
-        await site.SendAsync(old, 3);
-        await site.AssertHandledOnceAsync();
-        site.Bug.IsPresent = true;
-        await site.SendAsync(old, 3);
-        await old.Host.StopAsync();
-        site.Bug.IsPresent = false;
-        SwapRoutes(site, from, to);
-
-        foreach (var isMoved in new[] { true, false, true })
+        for (var turn = 0; turn < 6; turn++)
         {
-            var app = await (isMoved ? StartMovedAsync(site, from, to) : StartOldAsync(site, from));
-            await site.SendAsync(app, 3);
-            await site.AssertHandledOnceAsync();
-            foreach (var destination in new[] { from, to })
-            {
-                var operations = app.Get<TrilhaOperator>().ForAllTenants("purchasing");
-                Assert.NotEqual(0, await operations.ResendSinceAsync(since, destination, "ana", "restored"));
-                await site.AssertHandledOnceAsync();
-            }
+            site.Bug.LosesAnswersFrom = 3 * turn;
+            var app = await (turn % 2 == 0 ? StartOldAsync(site, from) : StartMovedAsync(site, from, to));
+            if (turn is 0 or 3)
+                await site.SendAsync(app, 9);
+            await app.UntilAsync(() => site.Handled.Distinct().Count() == 3 * (turn + 1));
             await app.Host.StopAsync();
+            if (turn == 0)
+                SwapRoutes(site, from, to);
         }
+        site.Bug.LosesAnswersFrom = int.MaxValue;
+        await StartOldAsync(site, from);
+        await site.AssertHandledOnceAsync();
     }
 
     [Theory, EveryCase]
@@ -153,16 +144,31 @@ public class ModuleMoveTests : Deployments
             is []
         )
             site.Migrate("add", name);
-        return site.StartAsync(t => t, name, purchasing: t => t.HandleAt<Approved, Planning>(name));
+        return site.StartAsync(
+            t => t,
+            name,
+            purchasing: t => t.HandleAt<Approved, Planning>(name).Use<LosesItsAnswer>()
+        );
     }
 
     private static Task<App> StartMovedAsync(Site site, string from, string to) =>
-        site.StartAsync(t => t.HandleAt<Approved, Forecast>(to, movingFrom: from), to);
+        site.StartAsync(t => t.HandleAt<Approved, Forecast>(to, movingFrom: from).Use<LosesItsAnswer>(), to);
 
     private static void SwapRoutes(Site site, string from, string to)
     {
         site.Migrate("add", to);
         site.Migrate("remove", from);
+    }
+
+    /// <summary>The handlers commit, and the outbox never learns of it, as after a kill.</summary>
+    private sealed class LosesItsAnswer(Bug bug) : IMessageMiddleware
+    {
+        public async Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            await next();
+            if (int.TryParse(context.Read<Approved>().Note.AsSpan(2), out var number) && number >= bug.LosesAnswersFrom)
+                throw new InvalidOperationException("The answer is lost.");
+        }
     }
 
     private sealed class Planning(PurchasingDb db, Bug bug) : IMessageHandler<Approved>
