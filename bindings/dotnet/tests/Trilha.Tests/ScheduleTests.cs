@@ -45,6 +45,12 @@ public class ScheduleTests
             };
             Assert.Contains(Text(each, "error"), Assert.Throws<ArgumentException>(app.Build).Message);
         }
+        App endless = new(database)
+        {
+            Purchasing = t =>
+                t.Schedule("a", string.Join(',', Enumerable.Repeat(1, 500_000)) + " * * * *", "UTC", Report),
+        };
+        Assert.Contains("the limit is 1000", Assert.Throws<ArgumentException>(endless.Build).Message);
         await Refuses(
             t => t.Schedule("a", Yearly, "UTC", Report).Schedule("a", Yearly, "UTC", Report),
             "Two schedules"

@@ -10,6 +10,9 @@ internal sealed partial class CronTimes
         Item = $"{Value}(-{Value}(/[0-9]+)?)?",
         Field = $@"\*(/[0-9]+)?|{Item}(,{Item})*";
 
+    // Cronos recurses for each item of a list, and would overflow the stack.
+    private const int LengthMax = 1000;
+
     private readonly CronExpression expression;
     private readonly TimeZoneInfo zone;
 
@@ -17,6 +20,13 @@ internal sealed partial class CronTimes
     {
         ArgumentNullException.ThrowIfNull(cron);
         ArgumentNullException.ThrowIfNull(timeZone);
+        if (cron.Length > LengthMax)
+        {
+            throw new ArgumentException(
+                $"The schedule \"{name}\" has a cron expression of {cron.Length} characters, and the limit is {LengthMax}. Write long lists as ranges and steps.",
+                nameof(cron)
+            );
+        }
         (Cron, TimeZone) = (cron, timeZone);
         zone = TimeZoneInfo.TryFindSystemTimeZoneById(timeZone, out var found)
             ? found
