@@ -157,7 +157,7 @@ internal sealed class RelayPlan
         );
     }
 
-    private static bool IsMissingFile(string connectionString) =>
+    public static bool IsMissingFile(string connectionString) =>
         FileOf(connectionString) is { } file && Path.IsPathRooted(file) && !File.Exists(file);
 
     public static bool IsSqliteInMemory(RelaySource source) =>

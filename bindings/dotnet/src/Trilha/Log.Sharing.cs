@@ -20,14 +20,6 @@ internal static partial class Log
         string schema
     );
 
-    [LoggerMessage(
-        382,
-        LogLevel.Warning,
-        "This migration moves the module {Module} from the outbox {Former} to {Schema}, and leaves its messages and inbox rows behind. "
-            + "If you renamed the module, remove this migration and call RenamedFrom. Otherwise deploy it only when no message from or to that module is undelivered or delayed, and stop every replica first."
-    )]
-    public static partial void MigrationChangesOutbox(this ILogger logger, string module, string former, string schema);
-
     [LoggerMessage(386, LogLevel.Debug, "The search for messages of an earlier layout in {Schema} ended: {Result}")]
     public static partial void LayoutChecked(this ILogger logger, string schema, string result);
 }

@@ -17,7 +17,7 @@ public class SetupTests
         ["Add a converter for Opaque"] = app => app.Purchasing = t => t.Message<Holder<Opaque>>("a"),
         ["cannot await its hook"] = app => app.Budget = t => t.OnFailure(async (_, _) => await Task.Yield()),
         ["is not a JSON object"] = app => app.Purchasing = t => t.Message<string>("a"),
-        ["Message<Exported>(name, to: \"budget\")"] = app => app.Budget = t => t.Handle<Exported, Scripted>(),
+        ["Message<Unrouted>(name, to: \"budget\")"] = app => app.Budget = t => t.Handle<Unrouted, Scripted>(),
         ["conflicts with Message<Approved>"] = app => app.Purchasing = t => t.Message<Unrouted>("order.approved"),
         ["lower-case letters"] = app => app.Purchasing = t => t.Message<Unrouted>("a", to: "Budget"),
         ["such as shop.order.placed"] = app => app.Purchasing = t => t.Message<Unrouted>("it's"),

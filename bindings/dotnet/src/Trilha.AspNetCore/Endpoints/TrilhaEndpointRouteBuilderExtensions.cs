@@ -32,7 +32,7 @@ public static class TrilhaEndpointRouteBuilderExtensions
     {
         var host = HostOf(endpoints);
         var destination = host.Inbox(module, nameof(MapTrilhaInbox));
-        host.ExternalInboxes.Add(module);
+        host.AddEndpoint(module);
         return MapSigned(
             endpoints,
             pattern,

@@ -97,7 +97,9 @@ internal sealed class Availability(TrilhaHost host)
         var missing = routes.Where((_, index) => states[index] == RouteState.Missing).ToList();
         return missing.Count == 0
             ? null
-            : new($"the database lacks the route of {string.Join(", ", missing)}. {ApplyAdvice}");
+            : new(
+                $"the database lacks the route of {string.Join(", ", missing)}. {ApplyAdvice}{module.Routing.AdviceFor(missing[0])}"
+            );
     }
 
     private static async Task<Fault?> CheckIndexesAsync(Session session, ModuleDefinition module)

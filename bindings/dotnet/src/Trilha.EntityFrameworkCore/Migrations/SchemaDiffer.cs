@@ -17,15 +17,22 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
     {
         // EF Core also asks for the migration that goes down.
         if (
-            link.Module is not null
+            link.Module is { NamesSchema: false } module
             && SchemaState.Of(source?.Model) is { } before
             && SchemaState.Of(target?.Model) is { } after
             && before.Schema != after.Schema
-            && after.Schema == link.Module.Schema
+            && after.Schema == module.Schema
         )
-            link.Host.Logger.MigrationChangesOutbox(link.Module.Name, before.Schema, after.Schema);
+            throw NewOutbox(module, before.Schema);
         return [.. Compare(source, target), .. inner.GetDifferences(source, target)];
     }
+
+    private static InvalidOperationException NewOutbox(ModuleDefinition module, string former) =>
+        new(
+            $"This migration would replace the outbox {former} of the module \"{module.Name}\" with a new one, {module.Schema}, and leave its messages and inbox rows behind. "
+                + $"If you renamed the module, call t.RenamedFrom with its former name. To keep that outbox otherwise, call t.UseSchema(\"{former}\"), or UseSharedSchema as before. "
+                + $"For a new outbox, call t.UseSchema(\"{module.Schema}\"), wait until no message from or to the module is undelivered or delayed, and stop every replica before you deploy."
+        );
 
     private List<MigrationOperation> Compare(IRelationalModel? source, IRelationalModel? target)
     {

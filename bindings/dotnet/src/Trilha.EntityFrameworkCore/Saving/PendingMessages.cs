@@ -398,6 +398,8 @@ internal sealed class PendingMessages
                 message.Headers = headers ??= MessageHeaders.Capture(Module, context, null);
                 durable.Add(message);
             }
+            else
+                Producer.Host.RequireUndeclared(raised.GetType(), Module);
             if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised)))
                 batch.Events.Add(new(Producer, raised, MessageHeaders.FindTenant(Module, context)));
             else if (!isDurable && Producer.Host.IsFirstReport((Module.Name, raised.GetType())))

@@ -210,12 +210,15 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         // The assembly with the migrations need not be deployed with the application.
         if (Try(() => context.GetService<IMigrationsAssembly>().ModelSnapshot, out _) is not { } snapshot)
             return;
-        if (SchemaState.Of(module).MissingFrom(SchemaState.Of(snapshot.Model)) is not { } missing)
+        var migrated = SchemaState.Of(snapshot.Model);
+        if (SchemaState.Of(module).MissingFrom(migrated) is not { } missing)
             return;
+        var route = migrated?.Schema == module.Schema ? module.Routes.Except(migrated.Routes).FirstOrDefault() : null;
         var name = context.GetType().Name;
         throw new InvalidOperationException(
             $"The migrations of {name} lack {missing}. Run `dotnet ef migrations add NAME --context {name}`, and apply it. "
                 + "If that migration is empty, call UseTrilha in the context's IDesignTimeDbContextFactory."
+                + (route is null ? "" : module.Routing.AdviceFor(route))
         );
     }
 }

@@ -17,6 +17,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
 
     private readonly SemaphoreSlim calls = new(CallsMax);
     private HealthSamples<(string, string), RelayFinding>? samples;
+    private UnservedOutboxes? unserved;
 
     public RelayOptions Options => options.Value;
 
@@ -89,12 +90,17 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         return [.. findings.Where(RelayHealth.Degrades).Select(finding => $"{finding.Schema}: {finding.Text}")];
     }
 
-    public async Task<List<RelayFinding>> FindUnlistedAsync() =>
-        host.Recorder is { KeepsRelay: false }
-            ? []
-            : await UnlistedDatabases
-                .CheckAsync(host, await SourcesAsync().ConfigureAwait(false), source => relay?.Reads(source) == true)
-                .ConfigureAwait(false);
+    /// <summary>The findings about outboxes that are none of this process's sources.</summary>
+    public async Task<List<RelayFinding>> FindUnlistedAsync()
+    {
+        if (host.Recorder is { KeepsRelay: false })
+            return [];
+        var inKnownDatabases = LazyInitializer.EnsureInitialized(ref unserved, () => new(host, this)).FindAsync();
+        var inOthers = await UnlistedDatabases
+            .CheckAsync(host, await SourcesAsync().ConfigureAwait(false), source => relay?.Reads(source) == true)
+            .ConfigureAwait(false);
+        return [.. inOthers, .. await inKnownDatabases.ConfigureAwait(false)];
+    }
 
     public Func<Receipt, CancellationToken, Task<bool>> CallbacksOf(string module, string destination)
     {

@@ -97,7 +97,7 @@ internal static class UnlistedDatabases
             )
             : null;
 
-    private static async Task<bool> HasWorkerAsync(Session session, string schema)
+    public static async Task<bool> HasWorkerAsync(Session session, string schema)
     {
         var prefix = session.Dialect.Prefix(schema);
         var sql =

@@ -225,7 +225,7 @@ internal sealed record Destination(
             ? routed
             : throw new InvalidOperationException(
                 $"{handler.Handler.Name} would never run, because no module sends {type} to \"{destination}\". "
-                    + $"Add Message<{type}>(name, to: \"{destination}\") to its producer. If no module of this process declares it, pass its name to Handle."
+                    + $"Add Message<{type}>(name, to: \"{destination}\") to its producer. If the message comes from another process or through an inbox guard, pass its name to Handle."
             );
     }
 }

@@ -55,6 +55,9 @@ internal sealed record HandlerDefinition(
 
     /// <summary>The destinations that its code names. An outbox may know of others.</summary>
     public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];
+
+    public bool Takes(MessageDefinition message) =>
+        Named is null ? Message == message.Type : (Named.Name, Named.Major) == (message.Name, message.Major);
 }
 
 /// <summary>What a module's builder has declared. It does not change once the application runs.</summary>
@@ -77,6 +80,9 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
         set;
     }
     public bool SharesSchema { get; set; }
+
+    /// <summary>Whether the code names its schema, which otherwise follows from the module's name.</summary>
+    public bool NamesSchema { get; set; }
     public JsonSerializerOptions Json { get; } = MessageJson.Defaults();
     public IsolationLevel IsolationLevel { get; set; } = IsolationLevel.Unspecified;
     public bool OrderedInbox { get; set; }
@@ -85,8 +91,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public Func<object, string?>? Company { get; set; }
 
     public Dictionary<Type, MessageDefinition> Messages { get; } = [];
-    public HashSet<Route> Routes { get; } = [];
-    public HashSet<(MessageDefinition Message, string Destination)> VersionedRoutes { get; } = [];
+    public List<(MessageDefinition Message, string? To)> MessageCalls { get; } = [];
     public List<Collector> Collectors { get; } = [];
     public List<Mapper> Mappers { get; } = [];
     public List<Listener> Listeners { get; } = [];
@@ -95,6 +100,15 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public Dictionary<string, Type> Transports { get; } = [];
     public List<Type> Middleware { get; } = [];
     public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];
+
+    /// <summary>Its host sets this. A module of UseTrilha has none, and sees only its own handlers.</summary>
+    public Routing Routing
+    {
+        get => field ??= new(this, [this], new HashSet<string>());
+        set;
+    }
+
+    public HashSet<Route> Routes => Routing.Routes;
 
     public ProducerChecks Checks => LazyInitializer.EnsureInitialized(ref checks, () => new(this));
 

@@ -30,6 +30,8 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             host.Recorder is not null || relay is not null || addresses.Values.All(address => address.IsInMemory);
         if (!delivers && destinations.Keys.Except(host.ExternalInboxes).Any())
             host.Logger.NoRelay();
+        if (relay is not null)
+            RequireRoutesOfNamedHandlers();
         foreach (var module in host.Modules)
         {
             // An older version may be declared only for its backlog, so its enqueue is refused instead.
@@ -60,6 +62,21 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
     }
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    // Routing leaves out a handler that an endpoint may serve, and only now are the endpoints known.
+    private void RequireRoutesOfNamedHandlers()
+    {
+        var unserved =
+            from handler in host.Modules.SelectMany(module => module.Handlers)
+            where handler is { Named: not null, IsRetired: false } && !host.ExternalInboxes.Overlaps(handler.RunsAt)
+            from producer in host.Modules
+            from message in producer.Messages.Values.Where(handler.Takes)
+            where !host.Modules.Any(module => handler.RunsAt.Any(to => module.Routes.Contains(new(message.Name, to))))
+            select $"{handler.Handler.Name} would never run, because no module sends {message.Name} to \"{handler.Destination}\", which has no endpoint either. "
+                + $"Add {Routing.Line(message, handler.Destination)} to the module \"{producer.Name}\".";
+        if (unserved.FirstOrDefault() is { } refusal)
+            throw new InvalidOperationException(refusal);
+    }
 
     // Creating every handler would run constructors that need a tenant, so only a suspect is created.
     private async Task CheckDependenciesAsync(Type component)

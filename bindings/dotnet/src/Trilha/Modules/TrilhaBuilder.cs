@@ -31,9 +31,9 @@ public sealed class TrilhaBuilder<TContext>
         return this;
     }
 
-    /// <summary>Makes a type a durable message, and routes it. Repeat the call for each further destination. A new route needs a migration.</summary>
+    /// <summary>Makes a type a durable message. It goes to each handler that the same services have for it, or else to this module. A new route needs a migration.</summary>
     /// <param name="name">The stored name, such as <c>purchasing.order.approved</c>.</param>
-    /// <param name="to">The module, transport, webhook or destination of <see cref="HandleAt"/> that gets it; by default this module.</param>
+    /// <param name="to">A further destination: a transport, a webhook, or that of a handler that other services or a design-time factory cannot see. Repeat the call for each.</param>
     /// <param name="version">A semantic version. A handler takes only messages of its own major version.</param>
     public TrilhaBuilder<TContext> Message<TMessage>(string name, string? to = null, string version = "1.0.0")
         where TMessage : notnull
@@ -53,8 +53,7 @@ public sealed class TrilhaBuilder<TContext>
             );
         }
         module.Messages[message.Type] = message;
-        module.Routes.Add(new(name, Names.Destination(to ?? module.Name, nameof(to))));
-        module.VersionedRoutes.Add((message, to ?? module.Name));
+        module.MessageCalls.Add((message, to is null ? null : Names.Destination(to, nameof(to))));
         return this;
     }
 
@@ -132,7 +131,7 @@ public sealed class TrilhaBuilder<TContext>
             isolationLevel
         );
 
-    /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
+    /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Its route needs a migration of the producer.</summary>
     /// <param name="destination">A name that no other module uses. It is stored, so a change needs <paramref name="movingFrom"/>.</param>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
@@ -256,7 +255,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <summary>Sets the outbox's schema, which is a table prefix on SQLite. The default is <c>outbox_</c> and the module's name.</summary>
     public TrilhaBuilder<TContext> UseSchema(string schema)
     {
-        (module.Schema, module.SharesSchema) = (Names.Schema(schema), false);
+        (module.Schema, module.NamesSchema, module.SharesSchema) = (Names.Schema(schema), true, false);
         return this;
     }
 
@@ -264,7 +263,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <remarks>The module's name then leads its entities' aggregate types and its delay keys, as in <c>purchasing.orders</c>, so that no other module has the same.</remarks>
     public TrilhaBuilder<TContext> UseSharedSchema(string schema)
     {
-        (module.Schema, module.SharesSchema) = (Names.Schema(schema), true);
+        (module.Schema, module.NamesSchema, module.SharesSchema) = (Names.Schema(schema), true, true);
         return this;
     }
 

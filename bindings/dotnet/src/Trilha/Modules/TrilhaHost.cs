@@ -31,6 +31,7 @@ internal sealed class TrilhaHost
 {
     private readonly ConcurrentDictionary<object, bool> reported = new();
     private readonly ConcurrentDictionary<(string Database, string Schema), LockPattern> lockPatterns = new();
+    private readonly ConcurrentDictionary<Type, ModuleDefinition?> declarers = new();
     private readonly Lazy<Dictionary<string, Destination>> destinations;
     private readonly Lazy<Task<Dictionary<ModuleDefinition, DatabaseAddress>>> addresses;
 
@@ -59,7 +60,10 @@ internal sealed class TrilhaHost
         destinations = new(() => Destination.AllOf(Modules));
         HashSet<Type> handled = [.. Modules.SelectMany(module => module.Handlers, (_, handler) => handler.Message)];
         foreach (var module in Modules)
+        {
+            module.Routing = new(module, Modules, ExternalInboxes);
             module.Checks.HandledHere = handled;
+        }
         SharedOutboxes = new(this);
         addresses = new(CheckModulesAsync);
     }
@@ -103,6 +107,41 @@ internal sealed class TrilhaHost
             : throw new InvalidOperationException(
                 $"{call} needs handlers in the module \"{Module(name).Name}\". Call Handle in its AddTrilha."
             );
+
+    /// <summary>An endpoint is mapped after the routes were derived, so it cannot keep its handlers out of them, as a guard does.</summary>
+    public void AddEndpoint(string destination)
+    {
+        foreach (var producer in Modules)
+        {
+            if (producer.Routing.FindDerivedAt(destination) is { } message)
+            {
+                throw new InvalidOperationException(
+                    $"\"{destination}\" has an endpoint, and its handler would also get {message.Name} directly from the module \"{producer.Name}\". If it should, add {Routing.Line(message, destination)} there. "
+                        + $"Otherwise pass that name to Handle, and call AddTrilhaInboxGuard(\"{destination}\"), which keeps the route out of migrations."
+                );
+            }
+        }
+        ExternalInboxes.Add(destination);
+    }
+
+    /// <summary>Refuses an event that its own module would not store, although another declares it as a message.</summary>
+    public void RequireUndeclared(Type raised, ModuleDefinition collector)
+    {
+        var other = declarers.GetOrAdd(
+            raised,
+            static (type, modules) => modules.FirstOrDefault(module => module.Messages.Keys.Any(type.IsAssignableTo)),
+            Modules
+        );
+        if (other is null)
+            return;
+        var lines = other
+            .Routing.Versioned.Where(each => raised.IsAssignableTo(each.Message.Type))
+            .Select(each => Routing.Line(each.Message, each.Destination));
+        throw new InvalidOperationException(
+            $"The module \"{collector.Name}\" collected {raised.Name}, but only the module \"{other.Name}\" declares it as a message, so it would not be stored. "
+                + $"Declare it in \"{collector.Name}\": t.{string.Join('.', lines)}. If that module should send nothing for it, call t.Map<{raised.Name}>(_ => null) there."
+        );
+    }
 
     public LockPattern LocksOf(ModuleDefinition module, DbConnection connection) =>
         lockPatterns.GetOrAdd((connection.ConnectionString, module.Schema), static (_, clock) => new(clock), Clock);

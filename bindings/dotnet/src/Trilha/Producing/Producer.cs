@@ -58,6 +58,10 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
             SaveRoutines.Note(database, Module.Schema, SaveRights.None);
             throw;
         }
+        catch (TrilhaException error) when (DatabaseErrors.WithRouteAdvice(error, Module) is { } advised)
+        {
+            throw advised;
+        }
         Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.CheckedRoutes.Zip(result.Routes));
         if (result.FoundSave)
             SaveRoutines.Note(database, Module.Schema, SaveRights.Save);
@@ -81,7 +85,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
             .ConfigureAwait(false);
         SaveRoutines.Note(session.Connection.ConnectionString, Module.Schema, report.Rights);
         var request = RequestFor(session, outgoing, report.Rights);
-        FinalWrite write = new(new(request, selectsState: false), Module.Schema, report, session.CancellationToken)
+        FinalWrite write = new(new(request, selectsState: false), Module, report, session.CancellationToken)
         {
             Leases =
                 report.Rights == SaveRights.Lease

@@ -38,11 +38,11 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     {
         foreach (var (name, destination) in module.Routes)
         {
-            if (name == message.Name && !module.VersionedRoutes.Contains((message, destination)))
+            if (name == message.Name && !module.Routing.Versioned.Contains((message, destination)))
             {
                 throw new InvalidOperationException(
                     $"\"{destination}\" would also get {name} {message.Version}, because a route takes every version of a name. "
-                        + $"Give {message.Type.Name} a name of its own, or declare it for that destination too."
+                        + $"Give {message.Type.Name} a name of its own, or a handler or `to:` for that destination too."
                 );
             }
         }

@@ -87,6 +87,14 @@ internal static partial class DatabaseErrors
     public static TrilhaException NoRoute(string detail, Exception? cause = null) =>
         new("NO_ROUTE", $"The database has no route for a message ({detail}). {Migrate}", cause);
 
+    /// <summary>Adds the <c>to:</c> line to the error of a missing route that was derived. Null for any other error.</summary>
+    public static TrilhaException? WithRouteAdvice(TrilhaException error, ModuleDefinition module) =>
+        error.Code == "NO_ROUTE"
+        && module.Routes.FirstOrDefault(route => error.Message.Contains($"({route})", StringComparison.Ordinal))
+            is { } missing
+            ? new(error.Code, error.Message + module.Routing.AdviceFor(missing), error.InnerException)
+            : null;
+
     /// <summary>The outbox has refused an enqueue itself, so the type had routes, and has lost them all.</summary>
     public static TrilhaException RoutesRemoved(string? type, string? schema, Exception? cause) =>
         new(

@@ -11,7 +11,7 @@ namespace Trilha;
 /// </remarks>
 internal sealed class FinalWrite(
     PostgresWrite write,
-    string schema,
+    ModuleDefinition module,
     TransactionReport report,
     CancellationToken cancellationToken
 )
@@ -39,7 +39,7 @@ internal sealed class FinalWrite(
         Leases?.Reserve(session.Connection, write);
         List<string> statements = [.. write.Statements];
         if (report.State.MayHaveStandby && cancellationToken.CanBeCanceled)
-            statements.Add(TransactionReport.CallSql(schema));
+            statements.Add(TransactionReport.CallSql(module.Schema));
         // Any statement fails in an aborted transaction, so without a standby the write's own are enough.
         statements.Add(report.State.MayHaveStandby || statements.Count == 0 ? commitSql : "COMMIT");
 
@@ -63,6 +63,10 @@ internal sealed class FinalWrite(
         {
             // The driver has not seen the caller's token.
             throw new OperationCanceledException(error.Message, error.InnerException, cancellationToken);
+        }
+        catch (TrilhaException error) when (DatabaseErrors.WithRouteAdvice(error, module) is { } advised)
+        {
+            throw advised;
         }
 
         void CancelUnlessCommitting()

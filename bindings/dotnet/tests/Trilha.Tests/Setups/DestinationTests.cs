@@ -5,12 +5,11 @@ namespace Trilha.Tests;
 [Trait("Platform", "Linux")]
 public class DestinationTests
 {
-    /// <summary>A move in three deployments, as the guide of release 0.7.0 has it.</summary>
+    /// <summary>A move in two deployments.</summary>
     public enum Step
     {
         Together,
         Moving,
-        Routed,
         Apart,
     }
 
@@ -31,14 +30,14 @@ public class DestinationTests
     }
 
     [Theory, EveryCase]
-    public async Task A_handler_moves_in_three_deployments_and_runs_once_beside_the_previous_one(
+    public async Task A_handler_moves_in_two_deployments_and_runs_once_beside_the_previous_one(
         Store store,
         bool ordered
     )
     {
         await using App producer = new(store);
         List<string> expected = [];
-        foreach (var step in new[] { Step.Moving, Step.Routed, Step.Apart })
+        foreach (var step in new[] { Step.Moving, Step.Apart })
         {
             await using App old = new(producer.Database),
                 updated = new(producer.Database);
@@ -74,7 +73,7 @@ public class DestinationTests
     public async Task A_move_of_release_0_7_0_skips_what_the_handler_had_at_its_new_destination(Store store)
     {
         await using App app = new(store);
-        await DeployAsync(app, Step.Routed);
+        await DeployAsync(app, Step.Moving);
         app.Database.Query(
             "INSERT INTO outbox_purchasing.outbox_handler_place (module, message_type, handler, destination, moving_from) "
                 + $"VALUES ('budget', 'order.approved', '{typeof(Forecast)}', 'forecast', 'budget')"
@@ -152,7 +151,7 @@ public class DestinationTests
         app.Budget = t =>
             _ = advice switch
             {
-                "would never run" => t.HandleAt<Approved, Forecast>("forecast"),
+                "would never run" => t.HandleAt<Exported, Scripted>("forecast", "order.exported"),
                 "would run twice" => t.HandleAt<Approved, Scripted>("forecast", movingFrom: "budget"),
                 "is declared twice" => t.HandleAt<Exported, Scripted>("erp"),
                 "cannot move from" => t.Handle<Approved, Forecast>(movingFrom: "erp"),
@@ -165,14 +164,13 @@ public class DestinationTests
 
     private static Task DeployAsync(App app, Step step)
     {
-        app.Purchasing = t => _ = step >= Step.Routed ? t.Message<Approved>("order.approved", to: "forecast") : t;
         app.Budget += t =>
             _ =
                 step == Step.Together
                     ? t.Handle<Approved, Forecast>()
                     : t.HandleAt<Approved, Forecast>("forecast", movingFrom: step == Step.Apart ? null : "budget");
         app.Register += services => services.AddSingleton<Bug>().AddTrilhaRelay();
-        return step >= Step.Routed ? app.Get<TrilhaOutbox>().InstallAsync() : Task.CompletedTask;
+        return step >= Step.Moving ? app.Get<TrilhaOutbox>().InstallAsync() : Task.CompletedTask;
     }
 
     private sealed class Bug

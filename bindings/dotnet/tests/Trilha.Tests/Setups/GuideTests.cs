@@ -79,8 +79,8 @@ public class GuideTests
             .AddTrilha<Guide.PurchasingDb>("purchasing", t =>
             {
                 code.t = t.WithAudit()
-                    .Message<OrderOverdue>("purchasing.order.overdue", to: "budget")
-                    .Message<OrderSnapshot>("purchasing.order.snapshot", to: "budget");
+                    .Message<OrderOverdue>("purchasing.order.overdue")
+                    .Message<OrderSnapshot>("purchasing.order.snapshot");
                 code.guide_dotnet_adoption_3().GetAwaiter().GetResult();
             })
             .AddTrilha<Guide.BudgetDb>("budget", t =>
