@@ -53,6 +53,13 @@ internal static partial class Log
     public static partial void ChangedAfterEverySave(this ILogger logger, string entityType);
 
     [LoggerMessage(
+        110,
+        LogLevel.Error,
+        "A transaction was ended directly, and the database could not be asked whether it committed, so AfterCommit does not run for it."
+    )]
+    public static partial void OutcomeUnknown(this ILogger logger, Exception exception);
+
+    [LoggerMessage(
         360,
         LogLevel.Warning,
         "The database refused {Schema}.outbox_report_transaction, so the save is repeated without it, in one more round trip. "

@@ -36,14 +36,6 @@ internal static partial class Log
     public static partial void MessagesNotSaved(this ILogger logger, IEnumerable<string> messageTypes);
 
     [LoggerMessage(
-        4,
-        LogLevel.Warning,
-        "Events of type {EventTypes} are not delivered to AfterCommit, because Trilha did not see their transaction commit. "
-            + "Commit through DbContext.Database, or declare them with Message. Messages share the fate of the rows."
-    )]
-    public static partial void EventsUndelivered(this ILogger logger, IEnumerable<string> eventTypes);
-
-    [LoggerMessage(
         5,
         LogLevel.Error,
         "An AfterCommit handler of {EventType} failed. The transaction is committed, and the handler is not called again."

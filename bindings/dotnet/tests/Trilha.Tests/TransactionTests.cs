@@ -1,4 +1,5 @@
 using System.Transactions;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Storage;
 using Npgsql;
 
@@ -6,8 +7,6 @@ namespace Trilha.Tests;
 
 public class TransactionTests
 {
-    private const string Undelivered = "Events of type Approved are not delivered to AfterCommit";
-
     public enum Statement
     {
         Query,
@@ -231,20 +230,54 @@ public class TransactionTests
         Assert.Empty(app.Reservations);
     }
 
-    [Theory, EveryCase]
-    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(Store store, bool async)
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task The_events_of_a_direct_commit_run_when_its_transaction_is_disposed(
+        Store store,
+        bool commits,
+        bool disposesContext
+    )
     {
         await using App app = new(store);
-        using (var db = app.Db())
+        var db = app.Db();
+        var transaction = db.Database.BeginTransaction();
+        await db.Save(Order.Approved("a"));
+        transaction.CreateSavepoint("before");
+        await db.Save(Order.Approved("undone"));
+        transaction.RollbackToSavepoint("before");
+        if (commits)
+            transaction.GetDbTransaction().Commit();
+        else
+            transaction.GetDbTransaction().Rollback();
+        if (disposesContext)
+            db.Dispose();
+        await transaction.DisposeAsync();
+        app.AssertSaved(commits ? ["a"] : []);
+        Assert.False(app.Logged("Warning") || app.Logged("Error"));
+    }
+
+    [Theory, EveryCase]
+    public async Task An_event_without_a_row_follows_a_direct_commit_unless_that_was_aborted(Store store, bool fails)
+    {
+        await using App app = new(store);
+        var (db, order) = (app.Db(), new Order());
+        await db.Save(order);
+        using (var transaction = db.Database.BeginTransaction())
         {
-            db.Database.OpenConnection();
-            var transaction = db.Database.BeginTransaction();
-            await db.Save(Order.Approved("a"), async);
+            order.Raise(new Unrouted("a"));
+            await db.SaveChangesAsync();
+            if (fails)
+                Assert.NotNull(Record.Exception(() => db.Database.ExecuteSqlRaw("DELETE FROM missing")));
             transaction.GetDbTransaction().Commit();
         }
-        Assert.Equal(["a"], app.Messages);
-        Assert.Empty(app.Events);
-        Assert.True(app.Logged(Undelivered));
+        Assert.Equal(fails && store == Store.Postgres ? [] : ["a"], app.Events);
+    }
+
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task Events_follow_an_interceptor_that_ends_the_transaction_itself(Store store, bool commits)
+    {
+        await using App app = new(store) { Options = options => options.AddInterceptors(new Ends(commits)) };
+        await app.Db().Save(Order.Approved("a"), async: false);
+        app.AssertSaved(commits ? ["a"] : []);
     }
 
     [Theory, EveryCase]
@@ -302,5 +335,21 @@ public class TransactionTests
             )
             .IsRefused("would overtake");
         app.AssertSaved();
+    }
+
+    private sealed class Ends(bool commits) : DbTransactionInterceptor
+    {
+        public override InterceptionResult TransactionCommitting(
+            System.Data.Common.DbTransaction transaction,
+            TransactionEventData eventData,
+            InterceptionResult result
+        )
+        {
+            if (commits)
+                transaction.Commit();
+            else
+                transaction.Rollback();
+            return InterceptionResult.Suppress();
+        }
     }
 }

@@ -1,7 +1,5 @@
 using System.Data;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Diagnostics;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 
@@ -68,8 +66,6 @@ internal static class ManagedTransaction
         }
         await using var ending = transaction.ConfigureAwait(false);
         transaction.Record.IsManaged = true;
-        transaction.Record.HasInterceptor =
-            outbox.Context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null;
         transaction.Record.SharesConnection = ContextLink.Of(outbox.Context).SharesConnection;
         // An interceptor has got the transaction, and may have set a role in it.
         transaction.Record.IsPrivate =

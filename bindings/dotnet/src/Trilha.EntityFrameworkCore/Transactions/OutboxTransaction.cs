@@ -53,6 +53,9 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
             ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction)
             : TransactionRecord.Share(dialect, connection.DbConnection, transaction);
         Record.TimeoutSeconds ??= connection.CommandTimeout;
+        if (owned)
+            Record.HasInterceptor =
+                connection.Context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null;
         messages = link.Pending?.Tracker;
         messages?.Enter(Record);
     }
@@ -101,7 +104,10 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
                     "An interceptor suppressed the commit, so Trilha cannot tell whether the work is stored."
                 );
             else
+            {
                 Record.EndUnseen();
+                due = await Record.TakeEventsOfUnseenCommitAsync(async).ConfigureAwait(false);
+            }
 
             if (async)
                 await Logger
@@ -119,7 +125,8 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
         }
         catch (Exception error)
         {
-            PostCommitEvent.ReportUndelivered(due);
+            // An interceptor may fail after the commit.
+            await PostCommitEvent.RunAsync(due, async).ConfigureAwait(false);
             if (async)
                 await Logger
                     .TransactionErrorAsync(
@@ -193,13 +200,9 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
         RecordOutsideSave?.SavepointReleased(name);
     }
 
-    public override void Dispose()
-    {
-        if (BeginDispose())
-            base.Dispose();
-    }
+    public override void Dispose() => Session.Completed(DisposeAsync(async: false));
 
-    public override ValueTask DisposeAsync() => BeginDispose() ? base.DisposeAsync() : default;
+    public override ValueTask DisposeAsync() => new(DisposeAsync(async: true));
 
     /// <summary>Reports that the context no longer uses a transaction that it shared.</summary>
     public void Leave()
@@ -220,6 +223,19 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
             await PostCommitEvent
                 .RunAsync(await CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false), async)
                 .ConfigureAwait(false);
+    }
+
+    // Code may have committed on the DbTransaction, which nothing reports.
+    private async Task DisposeAsync(bool async)
+    {
+        if (!BeginDispose())
+            return;
+        var due = owned ? await Record.TakeEventsOfUnseenCommitAsync(async).ConfigureAwait(false) : [];
+        if (async)
+            await base.DisposeAsync().ConfigureAwait(false);
+        else
+            base.Dispose();
+        await PostCommitEvent.RunAsync(due, async).ConfigureAwait(false);
     }
 
     private bool BeginRollback()

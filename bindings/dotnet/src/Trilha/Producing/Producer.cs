@@ -35,7 +35,10 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         await Host
             .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
             .ConfigureAwait(false);
-        var needsMark = events.Count > 0 && end != WriteEnd.Commit;
+        // An interceptor may end the transaction itself, and on SQLite only the mark shows how.
+        var needsMark =
+            events.Count > 0
+            && (end != WriteEnd.Commit || (session.Dialect == Dialect.Sqlite && record!.HasInterceptor));
         var (database, rights) = (
             session.Connection.ConnectionString,
             SaveRoutines.RightsOf(session.Connection, Module.Schema)

@@ -8,8 +8,14 @@ internal sealed class PostgresDialect : Dialect
     public const string ServerStart = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
 
     // The mark is a setting local to the transaction, so ROLLBACK TO restores it and RELEASE keeps it.
+    private const string Mark = "pg_catalog.current_setting('trilha.dotnet_mark', true)";
+
     public const string State =
-        $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
+        $"SELECT {Mark}, pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
+
+    // A transaction that has only events needs an id too, by which Trilha learns the outcome of a commit that it did not see.
+    public const string StateWithId =
+        $"SELECT {Mark}, pg_catalog.pg_current_xact_id()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
 
     // Only a DO block can skip a query that the login may not run. It returns nothing, so it leaves its result in a local setting.
     private const string AnswerSetting = "'trilha.dotnet_answer'";

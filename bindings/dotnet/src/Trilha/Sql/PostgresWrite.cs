@@ -34,7 +34,7 @@ internal sealed class PostgresWrite
             );
         }
         if (Statements.Count == 0 && selectsState)
-            Statements.Add(PostgresDialect.State);
+            Statements.Add(PostgresDialect.StateWithId);
         if (request.Mark is { } mark)
             Statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(mark)}::text, true)");
 

@@ -27,15 +27,6 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
         return Task.CompletedTask;
     }
 
-    public static void ReportUndelivered(IReadOnlyList<PostCommitEvent> events)
-    {
-        if (events.Count > 0)
-            events[0]
-                .Producer.Host.Logger.EventsUndelivered([
-                    .. events.Select(each => each.Event.GetType().Name).Distinct(),
-                ]);
-    }
-
     private static async Task RunAllAsync(IReadOnlyList<PostCommitEvent> events)
     {
         Depth.Value++;

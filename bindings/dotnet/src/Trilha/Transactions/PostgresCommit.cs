@@ -103,6 +103,11 @@ internal static class PostgresCommit
         }
     }
 
+    /// <summary>Asks on the connection that the transaction had, after other code has ended it.</summary>
+    public static async Task<bool> HasCommittedAsync(Session session, TransactionState state) =>
+        await session.QueryAsync("SELECT pg_catalog.pg_xact_status(@p0::xid8)", state.Id!).ConfigureAwait(false)
+            is [["committed"]];
+
     private static string RequireStandbySql(string schema) =>
         $"SELECT {Dialect.Postgres.Prefix(schema)}outbox_require_standby()";
 

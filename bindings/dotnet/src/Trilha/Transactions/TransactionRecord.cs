@@ -31,7 +31,7 @@ internal sealed class TransactionRecord
 
     private readonly Dialect dialect;
     private readonly DbConnection connection;
-    private readonly Dictionary<long, (long Previous, IReadOnlyList<PostCommitEvent> Events)> marked = [];
+    private readonly Dictionary<long, MarkedSave> marked = [];
     private readonly List<PostCommitEvent> unmarked = [];
     private readonly HashSet<Producer> enqueuers = [];
     private readonly List<TransactionSpan> spans = [new()];
@@ -160,7 +160,7 @@ internal sealed class TransactionRecord
     {
         state = returned;
         if (mark is { } number)
-            marked[number] = (returned.Mark, events);
+            marked[number] = new(returned.Mark, events, spans[^1]);
         else
             unmarked.AddRange(events);
     }
@@ -226,6 +226,7 @@ internal sealed class TransactionRecord
         catch (TrilhaException error) when (error.Code == "COMMIT_UNKNOWN")
         {
             EndUnseen();
+            ForgetEvents();
             throw;
         }
         catch when (HasEnded(Transaction))
@@ -319,10 +320,42 @@ internal sealed class TransactionRecord
 
     public void EndUnseen()
     {
-        if (!IsActive)
-            return;
-        Status = TransactionStatus.Unknown;
-        PostCommitEvent.ReportUndelivered([.. marked.Values.SelectMany(save => save.Events), .. unmarked]);
+        if (IsActive)
+            Status = TransactionStatus.Unknown;
+    }
+
+    /// <summary>After other code has ended the transaction, asks the database whether that was a commit, and returns the events that are due, once.</summary>
+    public async Task<IReadOnlyList<PostCommitEvent>> TakeEventsOfUnseenCommitAsync(bool async)
+    {
+        if (Status != TransactionStatus.Unknown || marked.Count + unmarked.Count == 0 || !HasEnded(Transaction))
+            return [];
+        try
+        {
+            var outside = Session(async, CancellationToken.None) with { Transaction = null };
+            // SQLite's mark outlives a commit. PostgreSQL's ends with it, so there only the savepoints that Trilha saw count.
+            if (dialect == Dialect.Sqlite)
+                return SurvivingEvents((await dialect.ReadStateAsync(outside).ConfigureAwait(false)).Mark);
+            var last = marked.Where(save => save.Value.Span.Outcome == SpanOutcome.Intact).Max(save => (long?)save.Key);
+            return await PostgresCommit.HasCommittedAsync(outside, state!).ConfigureAwait(false)
+                ? SurvivingEvents(last ?? 0)
+                : [];
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // This runs in Dispose, which must not throw.
+            marked.Values.SelectMany(save => save.Events).Concat(unmarked).First().Producer.Host.Logger.OutcomeUnknown(error);
+            return [];
+        }
+        finally
+        {
+            ForgetEvents();
+        }
+    }
+
+    private void ForgetEvents()
+    {
+        marked.Clear();
+        unmarked.Clear();
     }
 
     private List<PostCommitEvent> SurvivingEvents(long mark)
@@ -346,4 +379,6 @@ internal sealed class TransactionRecord
         var first = spans.FindLastIndex(span => BeginsAt(span, savepoint));
         return first < 0 ? [] : spans[first..];
     }
+
+    private sealed record MarkedSave(long Previous, IReadOnlyList<PostCommitEvent> Events, TransactionSpan Span);
 }
