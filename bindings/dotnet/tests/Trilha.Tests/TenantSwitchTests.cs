@@ -210,6 +210,7 @@ public class TenantSwitchTests
     [InlineData(typeof(Unfiltered), true)]
     [InlineData(typeof(ByUserUnlessManager), false)]
     [InlineData(typeof(Lease), false)]
+    [InlineData(typeof(Deal), false)]
     public async Task Under_tenant_1_a_row_with_the_number_2_is_refused_if_that_is_its_tenant(
         Type entity,
         bool isRefused
@@ -224,6 +225,45 @@ public class TenantSwitchTests
         await db.SaveChangesAsync();
         Assert.Equal(isRefused, error?.Message.Contains("another tenant") == true);
         Assert.Equal(isRefused ? [] : ["1"], app.Stored("tenant_id"));
+    }
+
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task A_row_that_the_filter_hides_is_refused_whatever_its_column_is_called(
+        Way way,
+        bool isNew,
+        bool isOwnRow
+    )
+    {
+        await using var app = WithAccounts();
+        app.Purchasing = t => t.TenantFrom(db => db.Tenant == "1" ? "acme" : "globex");
+        app.Database.Query("CREATE TABLE Project (Id INTEGER PRIMARY KEY, OrgId); INSERT INTO Project VALUES (1, 2)");
+        var db = app.Db();
+        db.Tenant = isOwnRow ? "2" : "1";
+        var project = isNew
+            ? db.Add(new Project { Id = 2, OrgId = "2" }).Entity
+            : db.Set<Project>().IgnoreQueryFilters().Single();
+        var sending = db.ExecuteInTransactionAsync(async token =>
+        {
+            if (way == Way.Raise)
+                project.Raise(new Approved("a"));
+            else if (way == Way.Enqueue)
+                db.Enqueue(new Approved("a"), project);
+            else
+                await db.EnqueueNowAsync(new Approved("a"), project, cancellationToken: token);
+        });
+        await (isOwnRow ? sending : sending.IsRefused("EnqueueOptions.TenantId"));
+        Assert.Equal(isOwnRow ? ["globex"] : [], app.Stored("tenant_id"));
+    }
+
+    [Fact]
+    public async Task Another_user_s_row_passes_if_a_column_holds_its_tenant()
+    {
+        await using var app = WithAccounts();
+        var db = app.Db();
+        db.Tenant = "acme";
+        db.Enqueue(new Approved("acme"), db.Attach(new Reminder(1, "acme", "another user")).Entity);
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "acme");
     }
 
     [Fact]
@@ -352,6 +392,16 @@ public class TenantSwitchTests
         public string TenantId { get; set; } = "";
     }
 
+    private sealed class Project : Entity
+    {
+        public int Id { get; set; }
+        public string OrgId { get; set; } = "";
+    }
+
+    private sealed record Reminder(int Id, string OrgId, string UserId);
+
+    private sealed record Deal(int Id = 1, string BuyingTenant = "2", string SellingTenant = "1");
+
     private sealed record ByCompanyId(int Id = 1, string CompanyId = "2");
 
     private sealed record ByTenantAndBranch(int Id = 1, string TenantId = "2", string BranchId = "1");
@@ -378,6 +428,13 @@ public class TenantSwitchTests
                 .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
             modelBuilder.Entity<ByEquals>().HasQueryFilter(each => each.TenantId.Equals(db.Tenant));
             modelBuilder.Entity<Unfiltered>();
+            modelBuilder.Entity<Project>().HasQueryFilter(each => each.OrgId == db.Tenant);
+            modelBuilder
+                .Entity<Reminder>()
+                .HasQueryFilter(each => each.OrgId == db.Tenant && each.UserId == db.Tenant!.ToUpperInvariant());
+            modelBuilder
+                .Entity<Deal>()
+                .HasQueryFilter(each => each.BuyingTenant == db.Tenant || each.SellingTenant == db.Tenant);
             modelBuilder.Entity<Lease>().HasQueryFilter(each => each.OrgId == db.Tenant);
             modelBuilder
                 .Entity<ByUserUnlessManager>()

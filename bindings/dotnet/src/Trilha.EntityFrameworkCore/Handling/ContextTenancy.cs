@@ -68,7 +68,7 @@ internal sealed class ContextTenancy
             pool is not null,
             model.hasFilter,
             model.namesTenant,
-            model.keys.SelectMany(key => Flatten(FilterValue.TryRead(key, context, out var value) ? value : null))
+            model.keys.SelectMany(key => Flatten(FilterValue.Read(key, context).FirstOrDefault()))
         );
     }
 
@@ -133,7 +133,7 @@ internal sealed class ContextTenancy
     private static bool SaysTenant(string name) => name.Contains("tenant", StringComparison.OrdinalIgnoreCase);
 
     // Filters also take switches and times from their context, as for soft deletion.
-    private static bool MayBeKey(Type type) =>
+    public static bool MayBeKey(Type type) =>
         (Nullable.GetUnderlyingType(type) ?? type) is { IsEnum: false } plain
         && plain != typeof(bool)
         && plain != typeof(DateTime)

@@ -7,35 +7,28 @@ namespace Trilha;
 /// <summary>Reads a value that a query filter takes from its context, such as <c>db.Tenant.Id</c>.</summary>
 internal static class FilterValue
 {
-    /// <summary>Returns false if the expression is no chain of members that begins at the context.</summary>
-    public static bool TryRead(Expression? node, DbContext context, out object? value)
-    {
-        value = context;
-        if (node is not null && node.Type != typeof(object) && node.Type.IsInstanceOfType(context))
-            return true;
-        var (source, method, arguments) = node switch
+    /// <summary>Returns that one value, or none if the expression is no chain of members that begins at the context.</summary>
+    public static IEnumerable<object?> Read(Expression? node, DbContext context) =>
+        node switch
         {
-            MemberExpression member => (member.Expression, (member.Member as PropertyInfo)?.GetMethod, []),
-            MethodCallExpression call when call.Arguments.All(each => each is ConstantExpression) => (
-                call.Object,
-                call.Method,
-                call.Arguments.Select(each => ((ConstantExpression)each).Value).ToArray()
+            { Type: var type } when type != typeof(object) && type.IsInstanceOfType(context) => [context],
+            MemberExpression { Member: FieldInfo field } member => Read(member.Expression, context, field.GetValue),
+            MemberExpression { Member: PropertyInfo property } member => Read(member.Expression, context, property.GetValue),
+            MethodCallExpression call when call.Arguments.All(each => each is ConstantExpression) => Read(call.Object, context, source =>
+                call.Method.Invoke(source, [.. call.Arguments.Select(each => ((ConstantExpression)each).Value)])
             ),
-            _ => default((Expression?, MethodInfo?, object?[])),
+            _ => [],
         };
-        if (source is null || !TryRead(source, context, out value))
-            return false;
+
+    private static IEnumerable<object?> Read(Expression? source, DbContext context, Func<object, object?> member)
+    {
         try
         {
-            if (value is not null)
-                value = node is MemberExpression { Member: FieldInfo field }
-                    ? field.GetValue(value)
-                    : method!.Invoke(value, arguments);
+            return [.. Read(source, context).Select(value => value is null ? null : member(value))];
         }
         catch (TargetInvocationException)
         {
-            value = null; // it needs a request
+            return [null]; // it needs a request
         }
-        return true;
     }
 }

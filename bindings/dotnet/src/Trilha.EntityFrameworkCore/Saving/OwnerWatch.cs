@@ -32,6 +32,8 @@ internal sealed class OwnerWatch(
     private bool isReading;
     private bool isIdle = true;
 
+    public bool IsOfTenants => word == Tenant;
+
     public void Querying(IEntityType? type)
     {
         Look();
@@ -52,52 +54,27 @@ internal sealed class OwnerWatch(
             seenUnder[raised] = current;
     }
 
-    /// <summary>Returns null for a stored row. A new one is checked at the save, when the context may have another owner.</summary>
-    public ILookup<IProperty, string?>? FilterValuesOfNew(IUpdateEntry entry) =>
-        entry.EntityState is EntityState.Added or EntityState.Detached
-            ? OwnerColumns
-                .Of(entry.EntityType)
-                .SelectMany(column => column.FilterValues(context), (column, value) => (column.Property, value))
-                .ToLookup(each => each.Property, each => each.value)
-            : null;
-
     /// <summary>Checks an enqueued message against the owner that its enqueue gave it.</summary>
-    /// <param name="enqueued">The message.</param>
-    /// <param name="current">That owner.</param>
-    /// <param name="filters">The filters' values under that owner, unless they are the present ones.</param>
-    public void Require(PendingMessage enqueued, string? current, ILookup<IProperty, string?>? filters = null)
+    public void RequireOwnRow(PendingMessage enqueued)
     {
-        if (current is null)
-            return;
-        RequireLoadedColumns([enqueued]);
-        var entry = enqueued.Source!.Entry;
-        if (!Belongs(entry, current, filters) && HasOtherOwner(entry, current, filters))
+        if (CapturedBy(enqueued) is { } captured && ClaimOf(enqueued, captured, enqueued.FilterValues) == Claim.Foreign)
             throw SaveRefusals.OtherOwner(enqueued, word);
     }
 
     /// <param name="raised">The events that the save takes.</param>
-    /// <param name="enqueued">Its enqueued messages of entities that take the context's owner, each with that owner. A dispatcher may enqueue them all during the save.</param>
-    public void Require(List<PendingMessage> raised, IEnumerable<(PendingMessage Message, string? Owner)> enqueued)
+    /// <param name="enqueued">Its enqueued messages of entities. A dispatcher may enqueue them all during the save.</param>
+    public void Require(List<PendingMessage> raised, List<PendingMessage> enqueued)
     {
         var current = Look();
-        foreach (var (message, captured) in enqueued)
-        {
-            if (captured != current && message.FilterValues is { } filters)
-                Require(message, captured, filters);
-        }
+        foreach (var message in enqueued.Where(each => each.FilterValues is not null && CapturedBy(each) != current))
+            RequireOwnRow(message);
         if (current is null)
             return;
-        List<PendingMessage> all =
-        [
-            .. raised,
-            .. enqueued.Where(each => each.Owner == current).Select(each => each.Message),
-        ];
-        RequireLoadedColumns(all);
-        var foreign = all.FindAll(message => !Belongs(message.Source!.Entry, current));
-        if (foreign.Count == 0)
-            return;
-        var found = foreign.Find(message => HasOtherOwner(message.Source!.Entry, current))
-            ?? FindBySwitch(foreign.FindAll(message => message.Origin == MessageOrigin.Collected), raised, current);
+        var byClaim = raised
+            .Concat(enqueued.Where(each => CapturedBy(each) == current))
+            .ToLookup(message => ClaimOf(message, current, null));
+        var found = byClaim[Claim.Foreign].FirstOrDefault()
+            ?? FindBySwitch([.. byClaim[Claim.None].Where(each => each.Origin == MessageOrigin.Collected)], raised, current);
         if (found is not null)
             throw SaveRefusals.OtherOwner(found, word);
     }
@@ -161,56 +138,48 @@ internal sealed class OwnerWatch(
         }
     }
 
-    // Beside TenantId, a branch's or a user's id may equal the tenant's by chance. But a TenantId that no filter compares may be a lease's tenant.
-    private OwnerColumn[] ColumnsOf(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters)
-    {
-        var all = OwnerColumns.Of(entry.EntityType);
-        var named = Array.FindAll(all, column => column.IsNamed(word));
-        if (word == Company || named.Any(column => column.Variables.Count > 0))
-            return named;
-        return named.Length == 0 || all.Any(column => ValuesOf(column, filters).Contains(current)) ? all : named;
-    }
+    // Null if the call has named the owner itself.
+    private string? CapturedBy(PendingMessage enqueued) =>
+        word == Tenant
+            ? (enqueued.Options?.TenantId is null ? enqueued.Headers!.TenantId : null)
+            : (enqueued.Options?.CompanyId is null ? enqueued.Headers!.CompanyId : null);
 
-    private IEnumerable<string?> ValuesOf(OwnerColumn column, ILookup<IProperty, string?>? filters) =>
-        filters?[column.Property] ?? column.FilterValues(context);
-
-    private void RequireLoadedColumns(List<PendingMessage> messages)
+    private Claim ClaimOf(PendingMessage message, string current, ILookup<IProperty, string?>? filters)
     {
-        var unread = messages
-            .Select(message => message.Source!.Entry)
-            .Where(entry => entry.EntityState != EntityState.Added)
-            .SelectMany(entry => OwnerColumns.Of(entry.EntityType).Where(column => !entry.IsLoaded(column.Property)))
-            .FirstOrDefault(column => !column.Property.IsAutoLoaded && column.IsNamed(word));
-        if (unread?.Property is { } property)
-        {
-            throw new InvalidOperationException(
-                $"Queries leave out {property.DeclaringType.DisplayName()}.{property.Name}, so a save cannot tell which {word} an event belongs to. "
-                    + "Remove IsAutoLoaded = false from that property."
+        var entry = message.Source!.Entry;
+        var columns = Array.FindAll(OwnerColumn.Of(entry.EntityType), column => word == Tenant || column.IsNamed(word));
+        if (columns.Length == 0)
+            return Claim.None;
+        var isStored = entry.EntityState != EntityState.Added;
+        if (isStored && columns.FirstOrDefault(each => !each.Property.IsAutoLoaded && !entry.IsLoaded(each.Property)) is { } unread)
+            throw SaveRefusals.UnloadedOwner(unread.Property, word);
+        var values = filters ?? OwnerColumn.FilterValues(entry.EntityType, context);
+        var isOwn = columns.Any(column =>
+            column.Names(entry, current) && (column.IsNamed(word) || values[column.Property].Contains(current))
+        );
+        return columns.Any(column => Differs(column) && Counts(column)) ? Claim.Foreign
+            : isOwn ? Claim.Own
+            : Claim.None;
+
+        // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value too.
+        bool Differs(OwnerColumn column) =>
+            column.OwnerOf(entry) is not null
+            && !columns.Any(other =>
+                (other == column || other.IsAlternativeTo(column))
+                && values[column.Property].Append(column.IsNamed(word) ? current : null).Any(value => other.Names(entry, value))
             );
-        }
-    }
 
-    private bool Belongs(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters = null) =>
-        ColumnsOf(entry, current, filters).Any(column => column.Names(entry, current));
-
-    // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value too.
-    private bool HasOtherOwner(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters = null)
-    {
-        var hasOther = false;
-        foreach (var column in ColumnsOf(entry, current, filters))
+        bool Counts(OwnerColumn column)
         {
-            List<string?> values = [.. ValuesOf(column, filters)];
-            var own = column.OwnerOf(entry);
-            var holdsOwners = column.IsNamed(word)
-                ? values.Count > 0 || FormOf(own) == FormOf(current)
-                // An equal number may be chance, so it counts only for a stored row that the filter hides.
-                : values.Contains(current)
-                    && (!FormOf(current).IsNumber || (column.IsRequired && entry.EntityState != EntityState.Added));
-            if (holdsOwners && values.Exists(value => value is not null && column.Names(entry, value)))
-                return false;
-            hasOther |= holdsOwners && own is not null;
+            var compared = values[column.Property];
+            if (column.IsNamed(word))
+                return compared.Any() || (!isOwn && FormOf(column.OwnerOf(entry)) == FormOf(current));
+            // A branch's or a user's number may equal the tenant's by chance.
+            if (compared.Contains(current) && (!FormOf(current).IsNumber || (column.IsRequired && isStored)))
+                return true;
+            // Unless a column holds the tenant itself, any that hides the row from this context may stand for the tenant.
+            return !isOwn && column.IsRequired && compared.Any(value => value is not null) && ContextTenancy.MayBeKey(column.Property.ClrType);
         }
-        return hasOther;
 
         static (bool IsNumber, bool IsGuid) FormOf(string? key) =>
             (long.TryParse(key, out _), Guid.TryParse(key, out _));
@@ -221,6 +190,7 @@ internal sealed class OwnerWatch(
     {
         var hasTwoHomes =
             homes.Count > 0
+            && foreign.Count > 0
             && raised.Where(IsRoot).Select(message => HomeOf(message, current)).OfType<string>().Distinct().Count() > 1;
         return foreign.Find(message =>
             seenUnder.GetValueOrDefault(message, current) != current
@@ -245,4 +215,12 @@ internal sealed class OwnerWatch(
 
     private string? HomeOf(PendingMessage message, string current) =>
         homes.TryGetValue(message.Source!.Entry, out var home) ? home : current;
+
+    /// <summary>What a row's columns say of its owner.</summary>
+    private enum Claim
+    {
+        None,
+        Own,
+        Foreign,
+    }
 }

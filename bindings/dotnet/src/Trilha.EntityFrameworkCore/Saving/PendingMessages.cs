@@ -13,8 +13,7 @@ internal sealed class PendingMessages
     private readonly StaleRows staleRows = new();
     private readonly MessageEndings endings;
     private readonly UnacceptedSaves unaccepted = new();
-    private readonly OwnerWatch? tenants;
-    private readonly OwnerWatch? companies;
+    private readonly List<OwnerWatch> owners = [];
     private bool hasSaved;
 
     public PendingMessages(DbContext context, Producer producer)
@@ -33,15 +32,15 @@ internal sealed class PendingMessages
             staleRows.Reloaded(entry);
         };
         if (Module.Tenant is not null)
-            tenants = Watch(OwnerWatch.Tenant, () => MessageHeaders.FindTenant(Module, context));
+            Watch(OwnerWatch.Tenant, () => MessageHeaders.FindTenant(Module, context));
         if (Module.Company is { } company)
-            companies = Watch(OwnerWatch.Company, () => company(context));
+            Watch(OwnerWatch.Company, () => company(context));
 
-        OwnerWatch Watch(string word, Func<string?> read)
+        void Watch(string word, Func<string?> read)
         {
             OwnerWatch watch = new(word, read, context, Entities, Events);
             Tracker.Noticed += watch.Noticed;
-            return watch;
+            owners.Add(watch);
         }
     }
 
@@ -64,8 +63,8 @@ internal sealed class PendingMessages
     {
         if (!Events.HasCollectors)
             return;
-        tenants?.Querying(type);
-        companies?.Querying(type);
+        foreach (var watch in owners)
+            watch.Querying(type);
     }
 
     /// <summary>The state of an entity has changed, other than by a query.</summary>
@@ -73,8 +72,8 @@ internal sealed class PendingMessages
     {
         if (oldState == EntityState.Detached && Events.HasCollectors)
         {
-            tenants?.Tracking(entry);
-            companies?.Tracking(entry);
+            foreach (var watch in owners)
+                watch.Tracking(entry);
         }
         if (oldState == EntityState.Detached && entry.EntityState == EntityState.Added)
             Tracker.Added(entry);
@@ -100,6 +99,7 @@ internal sealed class PendingMessages
             );
         }
         var source = Tracker.SourceOf(Entities.EntryOf(aggregate));
+        var isNew = source.Entry.EntityState is EntityState.Added or EntityState.Detached;
         PendingMessage described = new(message, MessageOrigin.Enqueued)
         {
             Source = source,
@@ -107,15 +107,14 @@ internal sealed class PendingMessages
             Options = options,
             Position = source.Events.Count,
             Change = Entities.ChangeOf(source.Entry),
-            FilterValues = (tenants ?? companies)?.FilterValuesOfNew(source.Entry),
+            FilterValues = isNew && owners.Count > 0 ? OwnerColumn.FilterValues(source.Entry.EntityType, context) : null,
         };
         // A new row may get its owner in the save, which checks again.
-        if (source.Entry.EntityState == EntityState.Added && !isImmediate)
-            return described;
-        if (options?.TenantId is null)
-            tenants?.Require(described, headers.TenantId);
-        if (options?.CompanyId is null)
-            companies?.Require(described, headers.CompanyId);
+        if (source.Entry.EntityState != EntityState.Added || isImmediate)
+        {
+            foreach (var watch in owners)
+                watch.RequireOwnRow(described);
+        }
         return described;
     }
 
@@ -228,8 +227,8 @@ internal sealed class PendingMessages
         // Only a mapper or a command's interceptor can have added these, too late for this save.
         endings.Unsaved(Tracker.Messages, isExpected: _ => false);
         Reset();
-        tenants?.Saved(batch);
-        companies?.Saved(batch);
+        foreach (var watch in owners)
+            watch.Saved(batch);
         foreach (var source in batch.Sources)
             Events.Clear(source.Entity);
         unaccepted.Saved(batch, record, span);
@@ -310,8 +309,7 @@ internal sealed class PendingMessages
         endings.Unsaved(Tracker.Messages, isExpected);
         staleRows.Reset();
         Undo.Scopes.Unwatch();
-        tenants?.Reset(isCleared: true);
-        companies?.Reset(isCleared: true);
+        owners.ForEach(watch => watch.Reset(isCleared: true));
         Reset();
         Accept();
 
@@ -377,7 +375,7 @@ internal sealed class PendingMessages
             }
             batch.Actions[message] = action;
         }
-        if (tenants is not null || companies is not null)
+        if (owners.Count > 0)
             RequireOneOwner(messages.FindAll(message => batch.Stores(message) && message.Source is not null));
         // These end even if the save fails, because their successors then wait in their place.
         foreach (var message in messages.Where(message => batch.Actions[message] == SaveAction.Replace))
@@ -400,7 +398,7 @@ internal sealed class PendingMessages
             }
             else
                 Producer.Host.RequireUndeclared(raised.GetType(), Module);
-            if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised)))
+            if (Module.IsListenedTo(raised))
                 batch.Events.Add(new(Producer, raised, MessageHeaders.FindTenant(Module, context)));
             else if (!isDurable && Producer.Host.IsFirstReport((Module.Name, raised.GetType())))
                 Producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
@@ -410,20 +408,15 @@ internal sealed class PendingMessages
 
     private void RequireOneOwner(List<PendingMessage> stored)
     {
-        var raised = stored.FindAll(each => each.Origin == MessageOrigin.Collected);
-        var enqueued = stored.Where(each => each.Origin == MessageOrigin.Enqueued);
-        tenants?.Require(
-            raised.FindAll(each =>
-                Module.IsDurable(each.Value)
-                || Module.Listeners.Exists(other => other.Event.IsInstanceOfType(each.Value))
-            ),
-            enqueued
-                .Where(each => each.Options?.TenantId is null)
-                .Select(each => (each, (string?)each.Headers!.TenantId))
-        );
-        companies?.Require(
-            raised.FindAll(each => Module.IsDurable(each.Value)),
-            enqueued.Where(each => each.Options?.CompanyId is null).Select(each => (each, each.Headers!.CompanyId))
-        );
+        var enqueued = stored.FindAll(each => each.Origin == MessageOrigin.Enqueued);
+        foreach (var watch in owners)
+        {
+            // AfterCommit gets a tenant, and no company.
+            var raised = stored.FindAll(each =>
+                each.Origin == MessageOrigin.Collected
+                && (Module.IsDurable(each.Value) || (watch.IsOfTenants && Module.IsListenedTo(each.Value)))
+            );
+            watch.Require(raised, enqueued);
+        }
     }
 }

@@ -1,3 +1,4 @@
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -46,7 +47,13 @@ internal static class SaveRefusals
         new(
             $"The {message.Value.GetType().Name} of a {message.Source!.Entry.EntityType.ClrType.Name} may belong to another {word} than the context's, which it would get. "
                 + $"Set the {word} before you load and change its rows, and call SaveChanges before you switch to the next. "
-                + $"Or enqueue each message with EnqueueOptions.{(word == OwnerWatch.Tenant ? "TenantId" : "CompanyId")}."
+                + $"If a query filter hides the row on purpose, or to save for several, enqueue each message with EnqueueOptions.{(word == OwnerWatch.Tenant ? "TenantId" : "CompanyId")}."
+        );
+
+    public static InvalidOperationException UnloadedOwner(IProperty column, string word) =>
+        new(
+            $"Queries leave out {column.DeclaringType.DisplayName()}.{column.Name}, so a save cannot tell which {word} an event belongs to. "
+                + "Remove IsAutoLoaded = false from that property."
         );
 
     public static InvalidOperationException UnseenCommit(PostCommitEvent raised) =>

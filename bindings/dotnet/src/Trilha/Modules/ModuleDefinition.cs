@@ -132,6 +132,8 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public bool IsDurable(object raised) =>
         Mappers.Exists(mapper => mapper.Event.IsInstanceOfType(raised)) || FindMessage(raised.GetType()) is not null;
 
+    public bool IsListenedTo(object raised) => Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised));
+
     public MessageDefinition? FindMessage(Type type)
     {
         if (Messages.TryGetValue(type, out var exact))
