@@ -336,22 +336,24 @@ public class PartlyTrackedTests
     }
 
     [Theory, EveryCase]
-    public async Task A_reset_complex_collection_keeps_its_message_if_own_SQL_has_stored_it(
+    public async Task A_reset_complex_collection_fails_the_save_because_own_SQL_may_have_stored_it(
         Store store,
         Reset how,
-        bool stores,
+        bool adds,
         bool async
     )
     {
         await using var app = Create(store);
         var db = app.Get<FilesDb>();
         var folder = db.Folders.Single();
-        folder.Raise(new Exported(folder.Labels[0].Text = "urgent"));
-        if (stores)
-            app.Database.Query("""UPDATE "Folders" SET "Labels" = '[{"Text":"urgent"}]' """);
+        if (adds)
+            folder.Labels.Add(new());
+        folder.Raise(new Exported(folder.Labels[^1].Text = "urgent"));
         ResetFolder(db, folder, how);
+        await db.Save(async).FailsWith("TRANSACTION_NOT_REPEATABLE");
+        db.ChangeTracker.Clear();
         await db.Save(async);
-        Assert.Equal(stores ? 1 : 0, Messages(app).Count);
+        Assert.Empty(Messages(app));
     }
 
     [Theory, EveryCase]
@@ -385,7 +387,7 @@ public class PartlyTrackedTests
     }
 
     [Theory, EveryCase]
-    public async Task A_reset_drops_the_message_of_a_change_whose_collection_Update_has_only_marked(bool reloads)
+    public async Task A_reset_fails_the_save_of_a_change_whose_collection_Update_has_only_marked(bool reloads)
     {
         await using var app = Create(Store.Sqlite);
         var db = app.Get<FilesDb>();
@@ -393,7 +395,7 @@ public class PartlyTrackedTests
         folder.Raise(new Exported(folder.Name = "given up"));
         db.Update(folder);
         ResetFolder(db, folder, reloads ? Reset.Reload : Reset.Unchanged);
-        await db.SaveChangesAsync();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
         Assert.Empty(Messages(app));
     }
 
@@ -411,7 +413,7 @@ public class PartlyTrackedTests
     }
 
     [Fact]
-    public async Task A_time_that_is_given_up_after_Update_drops_its_message_beside_a_collection()
+    public async Task A_time_that_is_given_up_after_Update_fails_the_save_beside_a_collection()
     {
         await using var app = Create(Store.Sqlite);
         var db = app.Get<FilesDb>();
@@ -420,7 +422,7 @@ public class PartlyTrackedTests
         folder.Raise(new Exported("given up"));
         db.Update(folder);
         db.Entry(folder).State = EntityState.Unchanged;
-        await db.SaveChangesAsync();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
         Assert.Empty(Messages(app));
     }
 
@@ -441,7 +443,7 @@ public class PartlyTrackedTests
     }
 
     [Fact]
-    public async Task A_reset_of_two_changed_collections_drops_their_message()
+    public async Task A_reset_of_two_changed_collections_fails_the_save()
     {
         await using var app = Create(Store.Sqlite);
         var db = app.Get<FilesDb>();
@@ -456,37 +458,8 @@ public class PartlyTrackedTests
         binder.Raise(new Exported(binder.Labels[0].Text = binder.Tags[0].Text = "given up"));
         db.ChangeTracker.DetectChanges();
         db.Entry(binder).State = EntityState.Unchanged;
-        await db.SaveChangesAsync();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
         Assert.Empty(Messages(app));
-    }
-
-    [Fact]
-    public async Task An_unrelated_ExecuteUpdate_does_not_refuse_a_marked_collection_that_was_given_up()
-    {
-        await using var app = Create(Store.Sqlite);
-        var db = app.Get<FilesDb>();
-        var folder = db.Folders.Single();
-        folder.Raise(new Exported(folder.Name = "given up"));
-        db.Update(folder);
-        db.Entry(folder).Reload();
-        db.Scans.ExecuteUpdate(set => set.SetProperty(each => each.Title, "unrelated"));
-        await db.SaveChangesAsync();
-        Assert.Empty(Messages(app));
-    }
-
-    [Theory, EveryCase]
-    public async Task A_reset_collections_new_element_keeps_its_message_if_own_SQL_has_stored_it(Reset how, bool stores)
-    {
-        await using var app = Create(Store.Sqlite);
-        var db = app.Get<FilesDb>();
-        var folder = db.Folders.Single();
-        folder.Labels.Add(new() { Text = "urgent" });
-        folder.Raise(new Exported("urgent"));
-        if (stores)
-            app.Database.Query("""UPDATE Folders SET Labels = '[{"Text":""},{"Text":"urgent"}]' """);
-        ResetFolder(db, folder, how);
-        await db.SaveChangesAsync();
-        Assert.Equal(stores ? 1 : 0, Messages(app).Count);
     }
 
     [Fact]

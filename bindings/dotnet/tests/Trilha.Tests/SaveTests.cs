@@ -354,7 +354,7 @@ public class SaveTests
             options.AddInterceptors(
                 new BeforeSave(() => _ = order.Events!.RemoveAll(_ => true) > 0 ? db!.SaveChanges() : 0, false)
             );
-        await (db = app.Db()).Save(order).IsRefused("An interceptor cleared");
+        await (db = app.Db()).Save(order).IsRefused("Replace that dispatcher");
         app.AssertSaved();
     }
 
@@ -369,7 +369,7 @@ public class SaveTests
         await db.Save(order);
         order.Lines.Add(new());
         lineEvents.Add(new Approved("a"));
-        await db.SaveChangesAsync().IsRefused("An interceptor cleared");
+        await db.SaveChangesAsync().IsRefused("Replace that dispatcher");
     }
 
     private sealed record Derived(string Note, int More) : Approved(Note);

@@ -98,15 +98,28 @@ public class UsualSaveTests
     }
 
     [Fact]
-    public async Task An_id_of_the_message_s_own_class_tells_two_messages_apart()
+    public async Task An_id_that_the_caller_passes_tells_two_messages_apart()
     {
         await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Booked>(_ => new Approved("booked")) };
         var (db, order) = await StoredOrder(app);
         order.Name = "booked";
-        order.Raise(new Booked(Guid.NewGuid()));
+        order.Raise(new Booked { EventId = Guid.NewGuid() });
         await Conflict(app, db);
         app.Database.Query("UPDATE orders SET version = 0");
-        order.Raise(new Booked(Guid.NewGuid()));
+        order.Raise(new Booked { EventId = Guid.NewGuid() });
+        await db.SaveChangesAsync().FailsWith(NotRepeatable);
+    }
+
+    [Fact]
+    public async Task A_token_that_is_called_Version_and_does_not_count_up_is_a_part_of_the_change()
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        order.Version = 20;
+        order.Raise(new Approved("version 20"));
+        await Conflict(app, db);
+        app.Database.Query("UPDATE orders SET version = 0");
+        order.Version = 30;
         await db.SaveChangesAsync().FailsWith(NotRepeatable);
     }
 
@@ -182,7 +195,12 @@ public class UsualSaveTests
     private static AuditEntryBuilder Entry(Order order) =>
         AuditEntry.Builder("Order", () => order.Id).WithAction("purchasing.order.approved");
 
-    public sealed record Booked(Guid EventId);
+    public abstract record OfConcert
+    {
+        public Guid EventId { get; init; }
+    }
+
+    public sealed record Booked : OfConcert;
 
     public abstract class DomainEvent
     {

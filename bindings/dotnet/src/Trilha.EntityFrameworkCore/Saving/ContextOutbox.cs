@@ -86,7 +86,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                 throw SaveRefusals.UnseenCommit(raised);
             batch = collected;
             Pending.Tracker.IsSaving = true;
-            return await SaveBatchAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+            return await SaveBatchAsync(new(batch, saveRows, async, cancellationToken)).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -99,20 +99,15 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         }
     }
 
-    private async Task<int> SaveBatchAsync(
-        SaveBatch batch,
-        IList<IUpdateEntry> entries,
-        Func<Task<int>> saveRows,
-        bool async,
-        CancellationToken cancellationToken
-    )
+    private async Task<int> SaveBatchAsync(Save save)
     {
+        var (batch, saveRows, async, cancellationToken) = save;
         using var writer = Record is null ? JoinWriters() : null;
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
             var rows = await SaveRowsAloneAsync(saveRows).ConfigureAwait(false);
             if (Connection is null)
-                RecordInMemory(Map(batch.Durable, entries));
+                RecordInMemory(Map(batch.Durable, batch.Rows));
             Pending.Saved(batch, null);
             dueEvents = batch.Events;
             return rows;
@@ -129,8 +124,8 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         {
             return await (
                 Record is null && AmbientTransaction is null
-                    ? SaveInNewTransactionAsync(batch, entries, saveRows, async, cancellationToken)
-                    : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)
+                    ? SaveInNewTransactionAsync(save)
+                    : SaveInSavepointAsync(save)
             ).ConfigureAwait(false);
         }
         finally
@@ -289,13 +284,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         bool IsBroken() => Record is not null && Connection!.DbConnection.State != ConnectionState.Open;
     }
 
-    private async Task<int> SaveInNewTransactionAsync(
-        SaveBatch batch,
-        IList<IUpdateEntry> entries,
-        Func<Task<int>> saveRows,
-        bool async,
-        CancellationToken cancellationToken
-    )
+    private async Task<int> SaveInNewTransactionAsync(Save save)
     {
         if (context.Database.AutoTransactionBehavior == AutoTransactionBehavior.Never)
         {
@@ -307,24 +296,22 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         ReportRequest = request;
         try
         {
-            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+            return await SaveAndCommitAsync(save).ConfigureAwait(false);
         }
-        catch (Exception error) when (request?.WasRefusedWith(error) == true)
+        catch (Exception error) when (request is not null && (request.WasRefusedWith(error) || PlanCache.IsLost(error)))
         {
-            // An older backup was restored, or the role has changed. The rows have rolled back, and no mapper has run.
-            TransactionReport.NoteOffer(Connection.DbConnection, Module.Schema, isOffered: false);
-            producer.Host.Logger.SaveRepeatedWithoutReport(Module.Schema);
-            TrackedEntities.DiscardGeneratedValues(entries);
-            ReportRequest = null;
-            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
-        }
-        catch (Exception error) when (request is not null && PlanCache.IsLost(error))
-        {
+            if (request.WasRefusedWith(error))
+            {
+                // An older backup was restored, or the role has changed. No mapper has run yet.
+                TransactionReport.NoteOffer(Connection.DbConnection, Module.Schema, isOffered: false);
+                producer.Host.Logger.SaveRepeatedWithoutReport(Module.Schema);
+            }
+            else
+                producer.Host.Logger.SaveRepeatedUnprepared(Module.Schema);
             // Everything has rolled back, as before an execution strategy's retry.
-            producer.Host.Logger.SaveRepeatedUnprepared(Module.Schema);
-            TrackedEntities.DiscardGeneratedValues(entries);
+            TrackedEntities.DiscardGeneratedValues(save.Batch.Rows);
             ReportRequest = null;
-            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+            return await SaveAndCommitAsync(save).ConfigureAwait(false);
         }
         finally
         {
@@ -332,14 +319,9 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         }
     }
 
-    private async Task<int> SaveAndCommitAsync(
-        SaveBatch batch,
-        IList<IUpdateEntry> entries,
-        Func<Task<int>> saveRows,
-        bool async,
-        CancellationToken cancellationToken
-    )
+    private async Task<int> SaveAndCommitAsync(Save save)
     {
+        var (batch, saveRows, async, cancellationToken) = save;
         var transaction = (OutboxTransaction)(
             async
                 ? await Connection!.BeginTransactionAsync(cancellationToken).ConfigureAwait(false)
@@ -348,7 +330,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         try
         {
             var rows = await saveRows().ConfigureAwait(false);
-            var (session, outgoing) = (NewSession(async, cancellationToken), Map(batch.Durable, entries));
+            var (session, outgoing) = (NewSession(async, cancellationToken), Map(batch.Durable, batch.Rows));
             var write =
                 ReportRequest?.Report is { } report && PostgresCommit.CanSendAsSql(session.Transaction)
                     ? producer.WriteAtCommitAsync(session, transaction.Record, outgoing, batch.Events, report)
@@ -360,21 +342,13 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         }
         finally
         {
-            if (async)
-                await transaction.DisposeAsync().ConfigureAwait(false);
-            else
-                transaction.Dispose();
+            await transaction.DisposeAsync(async).ConfigureAwait(false);
         }
     }
 
-    private async Task<int> SaveInSavepointAsync(
-        SaveBatch batch,
-        IList<IUpdateEntry> entries,
-        Func<Task<int>> saveRows,
-        bool async,
-        CancellationToken cancellationToken
-    )
+    private async Task<int> SaveInSavepointAsync(Save save)
     {
+        var (batch, saveRows, async, cancellationToken) = save;
         var (record, session) = (Record, NewSession(async, cancellationToken));
         if (record is not null)
             Involve(record);
@@ -392,7 +366,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                     .WriteAsync(
                         session,
                         record,
-                        MapAndLock(batch.Durable, entries),
+                        MapAndLock(batch.Durable, batch.Rows),
                         batch.Events,
                         WriteEnd.ReleaseSavepoint
                     )
@@ -471,15 +445,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         if (Record?.Span is { } current)
             return current;
-        if (dialect == Dialect.Sqlite || AmbientTransaction is not { } ambient)
-            return null;
-        TransactionSpan span = new();
-        ambient.TransactionCompleted += (_, ended) =>
-        {
-            if (ended.Transaction!.TransactionInformation.Status != System.Transactions.TransactionStatus.Committed)
-                span.Outcome = SpanOutcome.RolledBack;
-        };
-        return span;
+        return dialect != Dialect.Sqlite && AmbientTransaction is { } ambient ? ScopeWatcher.SpanOf(ambient) : null;
     }
 
     private Session NewSession(bool async, CancellationToken cancellationToken) =>
@@ -536,4 +502,6 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             producer.Host.InMemoryOutbox!.Add(Module, [message]);
         }
     }
+
+    private sealed record Save(SaveBatch Batch, Func<Task<int>> SaveRows, bool Async, CancellationToken Token);
 }

@@ -31,16 +31,13 @@ internal enum Overwriting
 /// <summary>A copy of an entity's unsaved change, by which Trilha later tells whether that change still exists.</summary>
 internal sealed class EntityChange
 {
-    private readonly List<PropertyChange> changed = [];
-    private readonly List<(IProperty Property, object? Value)> originalRow = [];
-    private readonly IEntityType type;
+    private List<PropertyChange> changed = [];
+    private List<(IProperty Property, object? Value)> originalRow = [];
+    private IEntityType type;
     private bool hasLostElements;
 
     // Set if the entity has a complex collection. EF Core may not have detected its change yet.
     private ComplexValues? collections;
-
-    // Whether that copy is known to differ from the original. Update() also marks a collection without a change.
-    private bool hasNewCollection;
 
     // The stamps that have made way for marked properties. They may have been the whole change.
     private List<PropertyChange> stampsOfMarked = [];
@@ -87,7 +84,7 @@ internal sealed class EntityChange
         if (change.Kind == EntityState.Deleted)
             return change;
         change.WritesCollection = HasModifiedCollection(entry);
-        change.CopyCollections(entry);
+        change.collections = CollectionsOf(entry);
         if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
         if (change.IsOnlyMarked)
@@ -109,6 +106,15 @@ internal sealed class EntityChange
         );
         return change;
     }
+
+    /// <summary>The extent of a change whose parts have these. Null if it has no parts.</summary>
+    public static ChangeExtent? Sum(IEnumerable<ChangeExtent?> parts) =>
+        parts.OfType<ChangeExtent>().Distinct().ToList() switch
+        {
+            [] => null,
+            [var only] => only,
+            var mixed => mixed.TrueForAll(each => each >= ChangeExtent.Whole) ? ChangeExtent.Restamped : ChangeExtent.Part,
+        };
 
     public static bool Exists(IUpdateEntry entry) =>
         IsWritten(entry) || (entry.EntityState == EntityState.Unchanged && HasNewValues(entry));
@@ -172,14 +178,9 @@ internal sealed class EntityChange
             || changed.Exists(each => Find(each.Property) is null)
         )
             return null;
-        EntityChange copy = new(entry.EntityType, Kind)
-        {
-            IsOnlyMarked = IsOnlyMarked,
-            WritesCollection = WritesCollection,
-            hasLostElements = hasLostElements,
-        };
-        copy.originalRow.AddRange(originalRow.Select(each => (Find(each.Property)!, each.Value)));
-        copy.changed.AddRange(changed.Select(each => each with { Property = Find(each.Property)! }));
+        var copy = Rewritten(each => each with { Property = Find(each.Property)! });
+        copy.originalRow = originalRow.ConvertAll(each => (Find(each.Property)!, each.Value));
+        (copy.type, copy.collections, copy.stampsOfMarked) = (entry.EntityType, null, []);
         return copy;
 
         IProperty? Find(IProperty property) =>
@@ -205,7 +206,7 @@ internal sealed class EntityChange
         if (!isReset)
             copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
         copy.WritesCollection |= HasModifiedCollection(entry);
-        copy.CopyCollections(entry);
+        copy.collections = CollectionsOf(entry);
         return copy.changed.Count > 0 ? copy : Of(entry);
     }
 
@@ -239,15 +240,12 @@ internal sealed class EntityChange
             );
     }
 
-    /// <summary>A reset has met a changed complex collection.</summary>
-    /// <param name="entry">The entity after the reset.</param>
-    /// <param name="mayHaveLostElements">Whether it may have put back the old values of elements, as even Attach() does.</param>
-    public EntityChange WithResetCollection(IUpdateEntry entry, bool mayHaveLostElements)
+    /// <summary>A reset has met a changed complex collection. It may have put back the old values of elements, as even Attach() does.</summary>
+    public EntityChange WithResetCollection(bool mayHaveLostElements)
     {
         var copy = Rewritten(each => each);
         copy.WritesCollection = true;
         copy.hasLostElements |= mayHaveLostElements;
-        copy.hasNewCollection |= mayHaveLostElements && collections?.Matches(CollectionsOf(entry)) == false;
         return copy;
     }
 
@@ -277,6 +275,9 @@ internal sealed class EntityChange
     {
         if (stored is null)
             return Kind == EntityState.Deleted ? ChangeExtent.Whole : ChangeExtent.Nothing;
+        // EF Core reads a row's values without its complex collections.
+        if (WritesCollection)
+            return ChangeExtent.Part;
         if (Kind == EntityState.Deleted || changed.Count == 0)
         {
             return originalRow.TrueForAll(each => !each.Property.IsAutoLoaded || Has(each.Property, each.Value))
@@ -307,22 +308,6 @@ internal sealed class EntityChange
         // The old value of a property that queries leave out is unknown.
         bool IsAsBefore(PropertyChange each) =>
             each.Property.IsAutoLoaded ? Has(each.Property, each.Before) : !hasBulkWrite && !IsStored(each);
-    }
-
-    /// <summary>Corrects the result of <see cref="ExtentInRow"/> by the row's complex collections.</summary>
-    public ChangeExtent ExtentWithCollections(ChangeExtent ofProperties, ComplexValues stored)
-    {
-        if (collections?.MatchesButForStamps(stored) != true)
-            return ofProperties == ChangeExtent.Nothing ? ofProperties : ChangeExtent.Part;
-        // A stamp may be the whole change, or another attempt's.
-        if (!collections.Matches(stored))
-            return ChangeExtent.Part;
-        // After the Update() of a disconnected entity, its collection may have been the whole change.
-        if (!hasNewCollection)
-            return changed.Count == 0 && !hasLostElements ? ChangeExtent.Part : ofProperties;
-        if (changed.TrueForAll(each => each.IsStamp))
-            return ChangeExtent.Whole;
-        return ofProperties == ChangeExtent.Nothing ? ChangeExtent.Part : ofProperties;
     }
 
     /// <summary>Whether the row is written with the same values again, or with the same increments.</summary>
@@ -410,40 +395,16 @@ internal sealed class EntityChange
             return ChangeExtent.Nothing;
         // A soft delete turns a removal into an update, and an upsert an insert. After a failure, so does a catch block.
         if (entry.EntityState != Kind && (Kind, entry.EntityState) != (EntityState.Modified, EntityState.Added))
-            return overwriting == Overwriting.Continues ? ChangeExtent.Whole : Extent(overwriting);
+        {
+            return overwriting == Overwriting.Continues ? ChangeExtent.Whole
+                : overwriting == Overwriting.Undoes ? ChangeExtent.Nothing
+                : ChangeExtent.Part;
+        }
         if (changed.Count == 0)
             return ChangeExtent.Whole;
         if (IsOnlyMarked)
             return MarkedExtentIn(entry, overwriting, wasReset);
-
-        ChangeExtent? extent = null;
-        foreach (var each in changed)
-        {
-            if (each.ExtentIn(entry, overwriting, wasReset) is { } next)
-                extent = Combine(extent ?? next, next);
-        }
-        return extent ?? ChangeExtent.Nothing;
-
-        static ChangeExtent Extent(Overwriting overwriting) =>
-            overwriting == Overwriting.Undoes ? ChangeExtent.Nothing : ChangeExtent.Part;
-
-        static ChangeExtent Combine(ChangeExtent first, ChangeExtent second) =>
-            first == second ? first
-            : first >= ChangeExtent.Whole && second >= ChangeExtent.Whole ? ChangeExtent.Restamped
-            : ChangeExtent.Part;
-    }
-
-    private void CopyCollections(IUpdateEntry entry)
-    {
-        collections = CollectionsOf(entry);
-        hasNewCollection =
-            collections is not null
-            && (
-                !collections.Matches(ComplexValues.OfOriginalCollections(entry))
-                || (HasModifiedCollection(entry) && !MayBeMarked())
-            );
-
-        bool MayBeMarked() => WritesWholeRow(entry) && type.GetProperties().Any(entry.IsModified);
+        return Sum(changed.Select(each => each.ExtentIn(entry, overwriting, wasReset))) ?? ChangeExtent.Nothing;
     }
 
     // Every change has a new stamp, so a stamp does not identify this one.
@@ -486,17 +447,8 @@ internal sealed class EntityChange
 
     private EntityChange Rewritten(Func<PropertyChange, PropertyChange> rewrite)
     {
-        EntityChange copy = new(type, Kind)
-        {
-            IsOnlyMarked = IsOnlyMarked,
-            WritesCollection = WritesCollection,
-            hasLostElements = hasLostElements,
-            collections = collections,
-            hasNewCollection = hasNewCollection,
-            stampsOfMarked = stampsOfMarked,
-        };
-        copy.originalRow.AddRange(originalRow);
-        copy.changed.AddRange(changed.Select(rewrite));
+        var copy = (EntityChange)MemberwiseClone();
+        copy.changed = [.. changed.Select(rewrite)];
         return copy;
     }
 }

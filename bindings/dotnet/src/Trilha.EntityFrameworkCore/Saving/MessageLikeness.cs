@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 namespace Trilha;
 
@@ -41,11 +42,13 @@ internal static class MessageLikeness
     private static IEnumerable<FieldInfo> FieldsOf(Type? type) =>
         type is null ? [] : type.GetFields(OwnFields).Concat(FieldsOf(type.BaseType));
 
-    // In the message's own class, even EventId may be that of a row, such as a concert's.
-    private static bool IsOwnId(FieldInfo field, Type message) =>
-        field.FieldType == typeof(Guid)
-        && field.DeclaringType != message
-        && (IsOf(field, "Id") || IsOf(field, "EventId") || IsOf(field, "MessageId"));
-
-    private static bool IsOf(FieldInfo field, string property) => field.Name == $"<{property}>k__BackingField";
+    // A base class gives each object an id in its constructor. A Guid that comes from elsewhere may be that of a row.
+    private static bool IsOwnId(FieldInfo field, Type message)
+    {
+        if (field.FieldType != typeof(Guid) || field.DeclaringType == message)
+            return false;
+        var blank = RuntimeHelpers.GetUninitializedObject(message);
+        field.DeclaringType!.GetConstructor(OwnFields, [])?.Invoke(blank, null);
+        return !Guid.Empty.Equals(field.GetValue(blank));
+    }
 }

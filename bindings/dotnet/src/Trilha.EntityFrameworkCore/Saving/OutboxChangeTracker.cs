@@ -81,7 +81,7 @@ internal sealed class OutboxChangeTracker(
         foreach (var entry in entries.ToList())
         {
             if (link.UsedPending?.Tracker is { IsSaving: false } tracker)
-                tracker.Observe(entry.GetInfrastructure())?.Events.ForEach(message => message.WasListed = true);
+                tracker.Observe(entry.GetInfrastructure())?.Expose();
             yield return entry;
         }
     }

@@ -49,9 +49,12 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             } write
         )
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
-        var reload = ReloadQuery.Match(query);
-        var queried = RootOf(query);
-        var isUntracked = IsUntracked(query, link.Context);
+        var (calls, queried) = ChainOf(query);
+        var isUntracked = IsUntracked(calls, link.Context);
+        // EF Core reports Reload() and GetDatabaseValues() in no other way. It reads an owned entity through its owner, in a further projection.
+        var isReload = query.Type == typeof(object[]);
+        var projections = calls.Count(name => name is nameof(Queryable.Select) or nameof(Queryable.SelectMany));
+        var reloadedKey = projections == 1 ? queried?.FindPrimaryKey() : null;
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
@@ -61,8 +64,8 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
                 (isUntracked ? own.UsedPending : own.Pending)?.Querying(queried);
             if (TenantCheck.Current is not null)
                 own.LastQuery = (running, queried);
-            if (reload is not null && own.UsedPending is { } pending)
-                pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
+            if (isReload && own.UsedPending is { } pending)
+                pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reloadedKey, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)
             {
                 own.UsedOutbox?.RefuseInnerScope();
@@ -76,23 +79,19 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) =>
         inner.CompileQueryExpression<TResult>(query, async);
 
-    private static bool IsUntracked(Expression query, DbContext context) =>
-        query switch
-        {
-            MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.AsTracking) } => false,
-            MethodCallExpression
-            {
-                Method.Name: nameof(EntityFrameworkQueryableExtensions.AsNoTracking)
-                    or nameof(EntityFrameworkQueryableExtensions.AsNoTrackingWithIdentityResolution)
-            } => true,
-            MethodCallExpression { Arguments: [var source, ..] } => IsUntracked(source, context),
-            _ => context.ChangeTracker.QueryTrackingBehavior != QueryTrackingBehavior.TrackAll,
-        };
+    // The names of a query's calls, last first, and the entity that it begins with.
+    private static (List<string> Calls, IEntityType? Root) ChainOf(Expression query)
+    {
+        List<string> calls = [];
+        for (; query is MethodCallExpression { Arguments: [var source, ..] } call; query = source)
+            calls.Add(call.Method.Name);
+        return (calls, (query as EntityQueryRootExpression)?.EntityType);
+    }
 
-    private static IEntityType? RootOf(Expression query) =>
-        query is MethodCallExpression { Arguments: [var source, ..] }
-            ? RootOf(source)
-            : (query as EntityQueryRootExpression)?.EntityType;
+    private static bool IsUntracked(List<string> calls, DbContext context) =>
+        calls.Find(name => name is "AsTracking" or "AsNoTracking" or "AsNoTrackingWithIdentityResolution") is { } last
+            ? last != "AsTracking"
+            : context.ChangeTracker.QueryTrackingBehavior != QueryTrackingBehavior.TrackAll;
 
     private static Func<QueryContext, TResult> WatchBulkWrite<TResult>(Func<QueryContext, TResult> write, Type element)
     {

@@ -49,8 +49,8 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Its plain key, or the entity of an audit entry. Either may name a tracked row.</summary>
     public AggregateKey? Named => Key ?? (Value as AuditEntry)?.ChangedEntity;
 
-    /// <summary>Equal for two messages if the later one may be a repetition of the earlier one.</summary>
-    public object Subject => auditSubject ?? (Value.GetType(), Source, Key);
+    /// <summary>Equal for two messages if the later one may be a repetition of the earlier one. It has the entry, because a source ends with each save.</summary>
+    public object Subject => auditSubject ?? (Value.GetType(), Source?.Entry, Key);
 
     /// <summary>An event gets them in each save, and any other message when it is added.</summary>
     public MessageHeaders? Headers { get; set; }
@@ -76,8 +76,8 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Whether its event was first seen after the application's interceptors, which may raise it again in each save.</summary>
     public bool IsFromInterceptor { get; set; }
 
-    /// <summary>Whether its entity came from ChangeTracker.Entries(), where a dispatcher finds it.</summary>
-    public bool WasListed { get; set; }
+    /// <summary>Whether a dispatcher may have found it: in ChangeTracker.Entries(), or as an interceptor of a save.</summary>
+    public bool WasExposed { get; set; }
 
     /// <summary>The options with which it was enqueued.</summary>
     public EnqueueOptions? Options { get; init; }
@@ -125,4 +125,6 @@ internal sealed class MessageSource(IUpdateEntry entry, object entity)
     public List<PendingMessage> Enqueued { get; } = [];
 
     public IEnumerable<PendingMessage> Messages => Events.Concat(Enqueued).Where(message => !message.HasEnded);
+
+    public void Expose() => Events.ForEach(message => message.WasExposed = true);
 }

@@ -9,7 +9,6 @@ namespace Trilha;
 internal sealed class PendingMessages
 {
     private readonly DbContext context;
-    private readonly ClearedEventCheck cleared = new();
     private readonly StaleRows staleRows = new();
     private readonly MessageEndings endings;
     private readonly UnacceptedSaves unaccepted = new();
@@ -151,7 +150,6 @@ internal sealed class PendingMessages
 
     public bool HasWork() =>
         Tracker.Enqueued.Any()
-        || cleared.ExpectsAny
         || unaccepted.HasAnyToRepeat
         || Tracker.Observe().Count > 0
         || Events.HasLostEvents;
@@ -172,21 +170,16 @@ internal sealed class PendingMessages
         );
     }
 
-    /// <summary>Notes the durable events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
+    /// <summary>Notes the events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
     public void Expect()
     {
-        if (!Events.HasCollectors)
-            return;
         // A copy, because the application's function may lazy-load further entities.
-        if (Tracker.IsEmpty && !Array.Exists(Entities.All.ToArray(), MayLeadToEvents))
-        {
-            cleared.Expect([]);
+        if (!Events.HasCollectors || (Tracker.IsEmpty && !Array.Exists(Entities.All.ToArray(), MayLeadToEvents)))
             return;
-        }
         if (context.ChangeTracker.AutoDetectChangesEnabled)
             context.ChangeTracker.DetectChanges();
-        var events = Tracker.Observe().SelectMany(source => source.Events);
-        cleared.Expect(events.Where(message => Module.IsDurable(message.Value)));
+        foreach (var source in Tracker.Observe())
+            source.Expose();
     }
 
     /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
@@ -195,7 +188,6 @@ internal sealed class PendingMessages
         SaveBatch batch = new() { Sources = Tracker.Observe(), Rows = rows };
         Undo.Scopes.Watch(ScopeWatcher.Current);
         Events.RequireRepeatableReads();
-        cleared.Require(batch.Sources.SelectMany(source => source.Events).Concat(Tracker.Enqueued));
         SavedRows saved = new(rows);
         if (!Tracker.IsEmpty)
         {
@@ -349,7 +341,6 @@ internal sealed class PendingMessages
         Tracker.Reset();
         Undo.Reset();
         Entities.ForgetMarked();
-        cleared.Reset();
         AwaitsAcceptance = false;
     }
 

@@ -63,8 +63,7 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
         property.IsConcurrencyToken
         && after switch
         {
-            int or long or uint or ulong or short => NumberOf(after) - NumberOf(before) == 1
-                || property.Name.EndsWith("Version", StringComparison.OrdinalIgnoreCase),
+            int or long or uint or ulong or short => NumberOf(after) - NumberOf(before) == 1,
             string text => Guid.TryParse(text, out _),
             _ => after is not (null or Enum or bool or decimal or double),
         };

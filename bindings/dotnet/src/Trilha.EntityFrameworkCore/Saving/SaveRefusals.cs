@@ -15,9 +15,9 @@ internal static class SaveRefusals
         return action switch
         {
             SaveAction.RefuseCleared => new InvalidOperationException(
-                $"The event {name} was cleared after the ChangeTracker listed its entity, so the change would be stored without it. "
+                $"The event {name} was cleared after the ChangeTracker listed its entity or an interceptor got the save, so the change would be stored without it. "
                     + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. "
-                    + "To drop an event on purpose, clear it before you list the entries."
+                    + "To drop an event on purpose, clear it before both. To give up a failed save, call ChangeTracker.Clear()."
             ),
             SaveAction.RefuseRepeated => NotRepeatable(
                 $"{name} was raised again after its work failed or was reset, and this save may hold that work once or twice. {StartAgain}"

@@ -214,11 +214,7 @@ internal sealed class SaveRules(
                 each.Change.IsOnlyStamps
                 && (each.Extent != ChangeExtent.Nothing || each.Change.IsSetAgainIn(each.Entry))
             );
-        var distinct = found.Select(each => each.Extent).Distinct().ToList();
-        return distinct.Count == 0 ? null
-            : distinct.Count == 1 ? distinct[0]
-            : distinct.TrueForAll(each => each >= ChangeExtent.Whole) ? ChangeExtent.Restamped
-            : ChangeExtent.Part;
+        return EntityChange.Sum(found.Select(each => (ChangeExtent?)each.Extent));
     }
 
     private ChangeExtent ExtentOf(WorkRow row, Overwriting overwriting, bool isOwnEvent)
@@ -254,6 +250,6 @@ internal sealed class SaveRules(
             || (extent is null && message.State != MessageState.Waiting)
         )
             return SaveAction.Drop;
-        return message.WasListed ? SaveAction.RefuseCleared : SaveAction.ReportCleared;
+        return message.WasExposed ? SaveAction.RefuseCleared : SaveAction.ReportCleared;
     }
 }

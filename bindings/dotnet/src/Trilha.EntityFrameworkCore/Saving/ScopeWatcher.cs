@@ -27,23 +27,30 @@ internal sealed class ScopeWatcher
 
     public bool HasRolledBack => hasRolledBack;
 
+    public static TransactionSpan SpanOf(Transaction scope)
+    {
+        TransactionSpan span = new();
+        OnRollback(scope, () => span.Outcome = SpanOutcome.RolledBack);
+        return span;
+    }
+
     public void Watch(Transaction? scope)
     {
         if (scope is null || scope == watched)
             return;
         watched = scope;
-        scope.TransactionCompleted += (_, ended) =>
-        {
-            if (
-                watched is not null
-                && ended.Transaction?.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted
-            )
-                hasRolledBack = true;
-        };
+        OnRollback(scope, () => hasRolledBack |= watched is not null);
     }
 
     /// <summary>The context holds no entity any more, so the rollback of its present scope concerns none.</summary>
     public void Unwatch() => watched = null;
 
     public void Reset() => hasRolledBack = false;
+
+    private static void OnRollback(Transaction scope, Action action) =>
+        scope.TransactionCompleted += (_, ended) =>
+        {
+            if (ended.Transaction!.TransactionInformation.Status != System.Transactions.TransactionStatus.Committed)
+                action();
+        };
 }

@@ -28,11 +28,11 @@ internal sealed class StaleRows
                     .Rows.Where(EntityChange.IsWrittenOnPurpose)
                     .Distinct()
                     .ToDictionary(row => row, row => row.EntityState);
-                stored[SubjectOf(message)] = new(span, rows, message.Change);
+                stored[message.Subject] = new(span, rows, message.Change);
             }
             else if (stored.Count > 0)
             {
-                stored.Remove(SubjectOf(message));
+                stored.Remove(message.Subject);
             }
         }
     }
@@ -48,7 +48,7 @@ internal sealed class StaleRows
     {
         if (
             stored.Count == 0
-            || stored.GetValueOrDefault(SubjectOf(message)) is not { Span.Outcome: not SpanOutcome.Intact } save
+            || stored.GetValueOrDefault(message.Subject) is not { Span.Outcome: not SpanOutcome.Intact } save
         )
             return false;
         var own = message.Source?.Entry;
@@ -76,10 +76,6 @@ internal sealed class StaleRows
     // A new stamp alone repeats the work only if that was in other rows.
     private static bool HasData(IUpdateEntry row, Save save) =>
         save.Rows.Count > 1 || EntityChange.Of(row)?.IsOnlyStamps == false;
-
-    // An entity's MessageSource ends with each save, but its entry stays.
-    private static object SubjectOf(PendingMessage message) =>
-        message.Source is { } source ? (message.Value.GetType(), source.Entry) : message.Subject;
 
     private sealed record Save(TransactionSpan Span, Dictionary<IUpdateEntry, EntityState> Rows, EntityChange? Change);
 }

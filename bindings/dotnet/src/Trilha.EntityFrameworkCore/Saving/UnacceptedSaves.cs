@@ -42,7 +42,7 @@ internal sealed class UnacceptedSaves
         if (!HasAnyToRepeat)
             return null;
         var lost = saves.FindAll(save => save.IsLost);
-        var successors = batch.Durable.GroupBy(SubjectOf).ToDictionary(same => same.Key, same => same.ToList());
+        var successors = batch.Durable.GroupBy(each => each.Subject).ToDictionary(same => same.Key, same => same.ToList());
         List<PendingMessage> repeated = [];
         HashSet<object> ended = new(ReferenceEqualityComparer.Instance);
         foreach (var message in lost.SelectMany(save => save.Batch.Durable))
@@ -56,7 +56,7 @@ internal sealed class UnacceptedSaves
                 );
             if (extent == ChangeExtent.Part)
                 return (message, SaveAction.RefusePart);
-            if (extent != ChangeExtent.Nothing && successors.GetValueOrDefault(SubjectOf(message)) is { } later)
+            if (extent != ChangeExtent.Nothing && successors.GetValueOrDefault(message.Subject) is { } later)
             {
                 var index = later.FindIndex(other =>
                     (other.IsFromInterceptor && message.IsFromInterceptor)
@@ -81,9 +81,6 @@ internal sealed class UnacceptedSaves
         );
         return null;
     }
-
-    private static object SubjectOf(PendingMessage message) =>
-        message.Source is { } source ? (message.Value.GetType(), source.Entry) : message.Subject;
 
     private sealed record Save(SaveBatch Batch, TransactionRecord? Record, TransactionSpan? Span)
     {

@@ -100,12 +100,9 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             var mayHaveLostElements = reset.MayHaveLostElementsOf(entry);
             // A reload itself changes every collection.
             if (mayHaveLostElements || (reset.HasChangedCollection && !isReload))
-                row.Change = row.Change.WithResetCollection(entry, mayHaveLostElements);
-            // A reload leaves out complex collections, so the next save reads the row.
+                row.Change = row.Change.WithResetCollection(mayHaveLostElements);
             if (isReload && (!row.HasFailed || HasBulkWrite))
-                row.Stored = row.Change.WritesCollection
-                    ? null
-                    : row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
+                row.Stored = row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
             if (row.Change.Kind != EntityState.Modified || (!isReload && row.Change.IsHeldBy(entry)))
                 continue;
             row.IsUndone = true;
@@ -126,19 +123,9 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             var stored = async
                 ? await entry.GetDatabaseValuesAsync(cancellationToken).ConfigureAwait(false)
                 : entry.GetDatabaseValues();
-            var collections =
-                stored is not null && rows.Any(row => row.Change.WritesCollection)
-                    ? await StoredCollections.ReadAsync(rows.Key, async, cancellationToken).ConfigureAwait(false)
-                    : null;
             tracker.IsSaving = false;
             foreach (var row in rows)
-            {
-                var extent = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
-                row.Stored =
-                    collections is not null && row.Change.WritesCollection
-                        ? row.Change.ExtentWithCollections(extent, collections)
-                        : extent;
-            }
+                row.Stored = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
         }
     }
 

@@ -1,7 +1,6 @@
 using System.Collections;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Metadata;
-using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -29,14 +28,6 @@ internal sealed class ComplexValues
         return copy;
     }
 
-    /// <summary>The elements that its collections had at first, with their present values.</summary>
-    public static ComplexValues OfOriginalCollections(IUpdateEntry entry)
-    {
-        ComplexValues copy = new();
-        copy.AddComplexProperties(entry.EntityType, TrackedEntities.EntityOf(entry), isWanted: false, entry);
-        return copy;
-    }
-
     public bool Matches(ComplexValues? other) =>
         other?.values.Count == values.Count && values.Zip(other.values, AreEqual).All(equal => equal);
 
@@ -61,14 +52,11 @@ internal sealed class ComplexValues
         old.Property == present.Property
         && (old.Property?.GetValueComparer().Equals(old.Value, present.Value) ?? Equals(old.Value, present.Value));
 
-    private void AddComplexProperties(ITypeBase type, object owner, bool isWanted, IUpdateEntry? original = null)
+    private void AddComplexProperties(ITypeBase type, object owner, bool isWanted)
     {
         foreach (var complex in type.GetComplexProperties().Where(complex => !complex.IsShadowProperty()))
         {
-            var value =
-                complex.IsCollection && original?.CanHaveOriginalValue(complex) == true
-                    ? original.GetOriginalValue(complex)
-                    : complex.GetGetter().GetClrValue(owner);
+            var value = complex.GetGetter().GetClrValue(owner);
             List<object>? parts = value switch
             {
                 null => null,
@@ -78,19 +66,14 @@ internal sealed class ComplexValues
             if (isWanted || complex.IsCollection)
                 values.Add((null, parts?.Count));
             foreach (var part in parts ?? [])
-                AddPart(
-                    complex.ComplexType,
-                    part,
-                    isWanted || complex.IsCollection,
-                    complex.IsCollection ? null : original
-                );
+                AddPart(complex.ComplexType, part, isWanted || complex.IsCollection);
         }
     }
 
-    private void AddPart(IComplexType type, object part, bool isWanted, IUpdateEntry? original)
+    private void AddPart(IComplexType type, object part, bool isWanted)
     {
         foreach (var property in type.GetProperties().Where(property => isWanted && !property.IsShadowProperty()))
             values.Add((property, property.GetValueComparer().Snapshot(property.GetGetter().GetClrValue(part))));
-        AddComplexProperties(type, part, isWanted, original);
+        AddComplexProperties(type, part, isWanted);
     }
 }

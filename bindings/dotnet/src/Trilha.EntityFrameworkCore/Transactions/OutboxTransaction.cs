@@ -225,8 +225,8 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
                 .ConfigureAwait(false);
     }
 
-    // Code may have committed on the DbTransaction, which nothing reports.
-    private async Task DisposeAsync(bool async)
+    /// <summary>Also runs the events of a commit on the DbTransaction, which nothing reports.</summary>
+    public async Task DisposeAsync(bool async)
     {
         if (!BeginDispose())
             return;
