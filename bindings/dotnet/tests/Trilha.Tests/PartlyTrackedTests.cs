@@ -67,7 +67,7 @@ public class PartlyTrackedTests
     }
 
     [Theory, EveryCase]
-    public async Task Attach_and_Update_store_a_message_only_if_its_complex_collection_keeps_the_change(
+    public async Task Attach_after_a_change_of_a_complex_collection_fails_the_save(
         bool adds,
         bool enqueuesFirst,
         bool changesChild
@@ -90,9 +90,9 @@ public class PartlyTrackedTests
         db.Attach(folder);
         db.Update(folder);
         folder.Stamp.By = "ana";
-        await (adds ? db.SaveChangesAsync() : db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE"));
-        Assert.Equal(adds, app.Database.Query("SELECT Labels FROM Folders").Single().Contains("urgent"));
-        Assert.Equal(adds ? 1 : 0, Messages(app).Count);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.DoesNotContain("urgent", app.Database.Query("SELECT Labels FROM Folders").Single());
+        Assert.Empty(Messages(app));
     }
 
     [Fact]

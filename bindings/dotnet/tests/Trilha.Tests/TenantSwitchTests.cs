@@ -278,7 +278,7 @@ public class TenantSwitchTests
             "another company",
             Record.Exception(() => db.Enqueue(new Approved("a"), row, new() { TenantId = "acme" }))!.Message
         );
-        db.Enqueue(new Approved("a"), row, new() { CompanyId = "2" });
+        db.Enqueue(new Approved("a"), row, new() { TenantId = "acme", CompanyId = "2" });
         await db.SaveChangesAsync();
         Assert.Equal(["acme|2"], app.Stored("tenant_id, company_id"));
     }

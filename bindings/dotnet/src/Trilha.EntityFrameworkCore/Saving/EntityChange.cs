@@ -113,7 +113,9 @@ internal sealed class EntityChange
         {
             [] => null,
             [var only] => only,
-            var mixed => mixed.TrueForAll(each => each >= ChangeExtent.Whole) ? ChangeExtent.Restamped : ChangeExtent.Part,
+            var mixed => mixed.TrueForAll(each => each >= ChangeExtent.Whole)
+                ? ChangeExtent.Restamped
+                : ChangeExtent.Part,
         };
 
     public static bool Exists(IUpdateEntry entry) =>
@@ -141,10 +143,8 @@ internal sealed class EntityChange
         IsWritten(entry) && (!entry.EntityType.IsOwned() || AltersRow(entry));
 
     /// <summary>Whether it has a complex collection, whose changes show in no property.</summary>
-    public static bool HasCollection(IUpdateEntry entry) => CollectionPropertiesOf(entry).Any();
-
-    public static IEnumerable<IComplexProperty> CollectionPropertiesOf(IUpdateEntry entry) =>
-        entry.EntityType.GetFlattenedComplexProperties().Where(complex => complex.IsCollection);
+    public static bool HasCollection(IUpdateEntry entry) =>
+        entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
 
     public static ComplexValues? CollectionsOf(IUpdateEntry entry) =>
         HasCollection(entry) ? ComplexValues.OfCollections(entry.EntityType, TrackedEntities.EntityOf(entry)) : null;
@@ -241,11 +241,10 @@ internal sealed class EntityChange
     }
 
     /// <summary>A reset has met a changed complex collection. It may have put back the old values of elements, as even Attach() does.</summary>
-    public EntityChange WithResetCollection(bool mayHaveLostElements)
+    public EntityChange WithResetCollection()
     {
         var copy = Rewritten(each => each);
-        copy.WritesCollection = true;
-        copy.hasLostElements |= mayHaveLostElements;
+        copy.WritesCollection = copy.hasLostElements = true;
         return copy;
     }
 
@@ -379,12 +378,14 @@ internal sealed class EntityChange
         IsSetByCode(property) && entry.IsLoaded(property);
 
     private static bool HasModifiedCollection(IUpdateEntry entry) =>
-        CollectionPropertiesOf(entry).Any(entry.IsModified);
+        entry
+            .EntityType.GetFlattenedComplexProperties()
+            .Any(complex => complex.IsCollection && entry.IsModified(complex));
 
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
 
-    // After Attach(), an added element stays in its collection, but only Update() has EF Core write it.
+    // An element may also stay in a collection that EF Core no longer writes.
     private bool LacksCollectionIn(IUpdateEntry entry) =>
         hasLostElements
         || (WritesCollection && entry.EntityState == EntityState.Modified && !HasModifiedCollection(entry));

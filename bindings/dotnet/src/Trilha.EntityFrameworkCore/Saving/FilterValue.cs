@@ -13,9 +13,16 @@ internal static class FilterValue
         {
             { Type: var type } when type != typeof(object) && type.IsInstanceOfType(context) => [context],
             MemberExpression { Member: FieldInfo field } member => Read(member.Expression, context, field.GetValue),
-            MemberExpression { Member: PropertyInfo property } member => Read(member.Expression, context, property.GetValue),
-            MethodCallExpression call when call.Arguments.All(each => each is ConstantExpression) => Read(call.Object, context, source =>
-                call.Method.Invoke(source, [.. call.Arguments.Select(each => ((ConstantExpression)each).Value)])
+            MemberExpression { Member: PropertyInfo property } member => Read(
+                member.Expression,
+                context,
+                property.GetValue
+            ),
+            MethodCallExpression call when call.Arguments.All(each => each is ConstantExpression) => Read(
+                call.Object,
+                context,
+                source =>
+                    call.Method.Invoke(source, [.. call.Arguments.Select(each => ((ConstantExpression)each).Value)])
             ),
             _ => [],
         };

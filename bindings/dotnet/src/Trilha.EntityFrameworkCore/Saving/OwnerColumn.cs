@@ -22,7 +22,10 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
     /// <summary>The values that the context's filters let each column have at present.</summary>
     public static ILookup<IProperty, string?> FilterValues(IEntityType type, DbContext context) =>
         Of(type)
-            .SelectMany(column => column.Variables.SelectMany(each => FilterValue.Read(each, context)), (column, value) => (column, value))
+            .SelectMany(
+                column => column.Variables.SelectMany(each => FilterValue.Read(each, context)),
+                (column, value) => (column, value)
+            )
             .ToLookup(each => each.column.Property, each => each.column.TextOf(each.value));
 
     public bool IsNamed(string word) => Property.Name.Contains(word, StringComparison.OrdinalIgnoreCase);
@@ -58,7 +61,11 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
         [
             .. from property in type.GetProperties()
             let own = comparisons[property.Name]
-            let column = new OwnerColumn(property, [.. own.Select(each => each.Other)], own.Any(each => each.IsRequired))
+            let column = new OwnerColumn(
+                property,
+                [.. own.Select(each => each.Other)],
+                own.Any(each => each.IsRequired)
+            )
             where column.Variables.Any() || property.Name is "TenantId" or "Tenant"
             select column,
         ];
@@ -72,7 +79,10 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
         return node switch
         {
             BinaryExpression { NodeType: ExpressionType.Equal } equal => Both(equal.Left, equal.Right),
-            MethodCallExpression { Method.Name: nameof(Equals), Object: { } left, Arguments: [var right] } => Both(left, right),
+            MethodCallExpression { Method.Name: nameof(Equals), Object: { } left, Arguments: [var right] } => Both(
+                left,
+                right
+            ),
             BinaryExpression { NodeType: ExpressionType.AndAlso } both => In(both.Left, both.Right, isRequired),
             BinaryExpression either => In(either.Left, either.Right, false),
             ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, false),
@@ -92,8 +102,11 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
     private static string? NameOf(Expression side) =>
         side switch
         {
-            MemberExpression { Expression: { } row } member when Unwrap(row) is ParameterExpression => member.Member.Name,
-            MethodCallExpression { Method.Name: nameof(EF.Property), Arguments: [_, ConstantExpression name] } => name.Value as string,
+            MemberExpression { Expression: { } row } member when Unwrap(row) is ParameterExpression => member
+                .Member
+                .Name,
+            MethodCallExpression { Method.Name: nameof(EF.Property), Arguments: [_, ConstantExpression name] } =>
+                name.Value as string,
             _ => null,
         };
 

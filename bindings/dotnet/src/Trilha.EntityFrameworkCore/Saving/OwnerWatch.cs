@@ -74,7 +74,11 @@ internal sealed class OwnerWatch(
             .Concat(enqueued.Where(each => CapturedBy(each) == current))
             .ToLookup(message => ClaimOf(message, current, null));
         var found = byClaim[Claim.Foreign].FirstOrDefault()
-            ?? FindBySwitch([.. byClaim[Claim.None].Where(each => each.Origin == MessageOrigin.Collected)], raised, current);
+            ?? FindBySwitch(
+                [.. byClaim[Claim.None].Where(each => each.Origin == MessageOrigin.Collected)],
+                raised,
+                current
+            );
         if (found is not null)
             throw SaveRefusals.OtherOwner(found, word);
     }
@@ -151,7 +155,11 @@ internal sealed class OwnerWatch(
         if (columns.Length == 0)
             return Claim.None;
         var isStored = entry.EntityState != EntityState.Added;
-        if (isStored && columns.FirstOrDefault(each => !each.Property.IsAutoLoaded && !entry.IsLoaded(each.Property)) is { } unread)
+        if (
+            isStored
+            && columns.FirstOrDefault(each => !each.Property.IsAutoLoaded && !entry.IsLoaded(each.Property))
+                is { } unread
+        )
             throw SaveRefusals.UnloadedOwner(unread.Property, word);
         var values = filters ?? OwnerColumn.FilterValues(entry.EntityType, context);
         var isOwn = columns.Any(column =>
@@ -166,7 +174,9 @@ internal sealed class OwnerWatch(
             column.OwnerOf(entry) is not null
             && !columns.Any(other =>
                 (other == column || other.IsAlternativeTo(column))
-                && values[column.Property].Append(column.IsNamed(word) ? current : null).Any(value => other.Names(entry, value))
+                && values[column.Property]
+                    .Append(column.IsNamed(word) ? current : null)
+                    .Any(value => other.Names(entry, value))
             );
 
         bool Counts(OwnerColumn column)
@@ -178,7 +188,10 @@ internal sealed class OwnerWatch(
             if (compared.Contains(current) && (!FormOf(current).IsNumber || (column.IsRequired && isStored)))
                 return true;
             // Unless a column holds the tenant itself, any that hides the row from this context may stand for the tenant.
-            return !isOwn && column.IsRequired && compared.Any(value => value is not null) && ContextTenancy.MayBeKey(column.Property.ClrType);
+            return !isOwn
+                && column.IsRequired
+                && compared.Any(value => value is not null)
+                && ContextTenancy.MayBeKey(column.Property.ClrType);
         }
 
         static (bool IsNumber, bool IsGuid) FormOf(string? key) =>

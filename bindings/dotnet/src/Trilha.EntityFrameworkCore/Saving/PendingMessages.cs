@@ -106,7 +106,8 @@ internal sealed class PendingMessages
             Options = options,
             Position = source.Events.Count,
             Change = Entities.ChangeOf(source.Entry),
-            FilterValues = isNew && owners.Count > 0 ? OwnerColumn.FilterValues(source.Entry.EntityType, context) : null,
+            FilterValues =
+                isNew && owners.Count > 0 ? OwnerColumn.FilterValues(source.Entry.EntityType, context) : null,
         };
         // A new row may get its owner in the save, which checks again.
         if (source.Entry.EntityState != EntityState.Added || isImmediate)
@@ -149,10 +150,7 @@ internal sealed class PendingMessages
     }
 
     public bool HasWork() =>
-        Tracker.Enqueued.Any()
-        || unaccepted.HasAnyToRepeat
-        || Tracker.Observe().Count > 0
-        || Events.HasLostEvents;
+        Tracker.Enqueued.Any() || unaccepted.HasAnyToRepeat || Tracker.Observe().Count > 0 || Events.HasLostEvents;
 
     /// <summary>Refuses a commit that would leave behind what was enqueued or raised in its transaction. A message whose row is also unsaved stays with that row.</summary>
     public void RequireSaved()

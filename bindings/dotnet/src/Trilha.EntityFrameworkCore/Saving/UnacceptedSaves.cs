@@ -42,7 +42,9 @@ internal sealed class UnacceptedSaves
         if (!HasAnyToRepeat)
             return null;
         var lost = saves.FindAll(save => save.IsLost);
-        var successors = batch.Durable.GroupBy(each => each.Subject).ToDictionary(same => same.Key, same => same.ToList());
+        var successors = batch
+            .Durable.GroupBy(each => each.Subject)
+            .ToDictionary(same => same.Key, same => same.ToList());
         List<PendingMessage> repeated = [];
         HashSet<object> ended = new(ReferenceEqualityComparer.Instance);
         foreach (var message in lost.SelectMany(save => save.Batch.Durable))

@@ -10,15 +10,15 @@ namespace Trilha;
 /// </remarks>
 internal sealed class UndoDetector(DbContext context, TrackedEntities entities, MessageTracker tracker)
 {
-    // By entry, from StateChanging to StateChanged.
-    private readonly Dictionary<IUpdateEntry, EntityReset> resetting = [];
+    // From StateChanging to StateChanged: whether the entity gets its row's values.
+    private readonly Dictionary<IUpdateEntry, bool> resetting = [];
 
     // When the last reload began: the change of each entity that it may concern, and the number of the next message.
     private Dictionary<IUpdateEntry, EntityChange?>? changesAtReload;
     private long reloadBefore;
 
     // EF Core reports the reset of an entity with a changed complex collection twice, and puts its old values back only in the second.
-    private (IUpdateEntry? Entry, EntityReset Reset) justReset;
+    private (IUpdateEntry? Entry, bool IsReload) justReset;
 
     /// <summary>Raised when an entity has got its row's values.</summary>
     public event Action<IUpdateEntry>? Reloaded;
@@ -53,7 +53,12 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             entry.EntityState != EntityState.Detached && next is EntityState.Unchanged or EntityState.Detached;
         var isRepeated = entry == justReset.Entry && next == EntityState.Unchanged;
         if (isRepeated)
-            resetting[entry] = justReset.Reset with { HasChangedCollection = true };
+        {
+            resetting[entry] = justReset.IsReload;
+            // A reload itself changes every collection.
+            foreach (var row in justReset.IsReload ? [] : tracker.RowsOf(entry))
+                row.Change = row.Change.WithResetCollection();
+        }
         justReset = default;
         if (tracker.IsSaving || !isLeaving || isRepeated)
             return;
@@ -64,10 +69,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             && tracker.NextNumber == reloadBefore
             && !EntityChange.HasNewValues(entry);
         if (next == EntityState.Unchanged)
-            resetting[entry] = new(
-                isReload,
-                entry.EntityState == EntityState.Modified ? EntityChange.CollectionsOf(entry) : null
-            );
+            resetting[entry] = isReload;
         if (!(isReload ? changesAtReload![entry] is not null : EntityChange.Exists(entry)) && source is null)
             return;
 
@@ -85,11 +87,10 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (tracker.IsSaving || entry.EntityState == EntityState.Detached)
             return;
         tracker.Observe(entry);
-        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var reset))
+        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var isReload))
             return;
         changesAtReload = null;
-        justReset = (entry, reset);
-        var isReload = reset.IsReload;
+        justReset = (entry, isReload);
         if (isReload)
         {
             MarkLoaded(entry);
@@ -97,10 +98,6 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         }
         foreach (var row in tracker.RowsOf(entry))
         {
-            var mayHaveLostElements = reset.MayHaveLostElementsOf(entry);
-            // A reload itself changes every collection.
-            if (mayHaveLostElements || (reset.HasChangedCollection && !isReload))
-                row.Change = row.Change.WithResetCollection(mayHaveLostElements);
             if (isReload && (!row.HasFailed || HasBulkWrite))
                 row.Stored = row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
             if (row.Change.Kind != EntityState.Modified || (!isReload && row.Change.IsHeldBy(entry)))
@@ -200,16 +197,4 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
 
     private List<PendingMessage> WaitingOf(IUpdateEntry entry) =>
         [.. tracker.Observe(entry)?.Messages.Where(message => message.Work is null) ?? []];
-
-    /// <param name="IsReload">Whether the entity gets its row's values.</param>
-    /// <param name="Collections">Its complex collections at the first report, if it was modified.</param>
-    private readonly record struct EntityReset(bool IsReload, ComplexValues? Collections)
-    {
-        public bool HasChangedCollection { get; init; }
-
-        // If several collections have changed, EF Core puts old values back even before its first report.
-        public bool MayHaveLostElementsOf(IUpdateEntry entry) =>
-            (HasChangedCollection && !IsReload && EntityChange.CollectionPropertiesOf(entry).Count() > 1)
-            || Collections?.Matches(EntityChange.CollectionsOf(entry)) == false;
-    }
 }

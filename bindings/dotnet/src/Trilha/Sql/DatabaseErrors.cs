@@ -90,7 +90,7 @@ internal static partial class DatabaseErrors
     /// <summary>Adds the <c>to:</c> line to the error of a missing route that was derived. Null for any other error.</summary>
     public static TrilhaException? WithRouteAdvice(TrilhaException error, ModuleDefinition module) =>
         error.Code == "NO_ROUTE"
-        && module.Routes.FirstOrDefault(route => error.Message.Contains($"({route})", StringComparison.Ordinal))
+        && module.Routes.FirstOrDefault(route => Regex.IsMatch(error.Message, $@"[( ]{Regex.Escape($"{route}")}\)"))
             is { } missing
             ? new(error.Code, error.Message + module.Routing.AdviceFor(missing), error.InnerException)
             : null;

@@ -343,7 +343,11 @@ internal sealed class TransactionRecord
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // This runs in Dispose, which must not throw.
-            marked.Values.SelectMany(save => save.Events).Concat(unmarked).First().Producer.Host.Logger.OutcomeUnknown(error);
+            marked
+                .Values.SelectMany(save => save.Events)
+                .Concat(unmarked)
+                .First()
+                .Producer.Host.Logger.OutcomeUnknown(error);
             return [];
         }
         finally

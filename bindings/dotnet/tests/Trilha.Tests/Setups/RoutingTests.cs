@@ -158,7 +158,7 @@ public class RoutingTests
         if (call != "nothing")
             Assert.Null(error);
         else
-            Assert.Matches("outbox_budget .* RenamedFrom .*UseSchema\\(\"outbox_funds\"\\)", error!.Message);
+            Assert.Matches("outbox_budget .*RenamedFrom .*UseSchema\\(\"outbox_funds\"\\)", error!.Message);
     }
 
     [Theory, EveryCase]
