@@ -31,9 +31,9 @@ internal enum Overwriting
 /// <summary>A copy of an entity's unsaved change, by which Trilha later tells whether that change still exists.</summary>
 internal sealed class EntityChange
 {
+    private readonly List<(IProperty Property, object? Value)> originalRow = [];
+    private readonly IEntityType type;
     private List<PropertyChange> changed = [];
-    private List<(IProperty Property, object? Value)> originalRow = [];
-    private IEntityType type;
     private bool hasLostElements;
 
     // Set if the entity has a complex collection. EF Core may not have detected its change yet.
@@ -166,30 +166,8 @@ internal sealed class EntityChange
     public static object? Copy(IUpdateEntry entry, IProperty property) =>
         property.GetValueComparer().Snapshot(entry.GetCurrentValue(property));
 
-    /// <summary>Returns this change in terms of that entity's model, which EF Core may have built again. Null if it does not fit.</summary>
-    public EntityChange? For(IUpdateEntry entry)
-    {
-        if (entry.EntityType == type)
-            return this;
-        var properties = entry.EntityType.GetFlattenedProperties().ToDictionary(NameOf);
-        if (
-            entry.EntityType.Name != type.Name
-            || originalRow.Exists(each => Find(each.Property) is null)
-            || changed.Exists(each => Find(each.Property) is null)
-        )
-            return null;
-        var copy = Rewritten(each => each with { Property = Find(each.Property)! });
-        copy.originalRow = originalRow.ConvertAll(each => (Find(each.Property)!, each.Value));
-        (copy.type, copy.collections, copy.stampsOfMarked) = (entry.EntityType, null, []);
-        return copy;
-
-        IProperty? Find(IProperty property) =>
-            properties.GetValueOrDefault(NameOf(property)) is { } found && found.ClrType == property.ClrType
-                ? found
-                : null;
-
-        static (string, string) NameOf(IProperty property) => (property.DeclaringType.Name, property.Name);
-    }
+    /// <summary>False for an entity of another model, as in a context of another class, whose properties cannot be compared.</summary>
+    public bool IsOfModel(IUpdateEntry entry) => entry.EntityType == type;
 
     /// <summary>Takes the present values of the same properties, which later steps of the same work may have set.</summary>
     /// <param name="entry">The entity.</param>

@@ -337,7 +337,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         }
         if (earlier is { IsGivenUp: false, Change.Kind: EntityState.Added })
             return;
-        message.Change = earlier.Change?.For(entry) ?? EntityChange.WholeRowOf(entry);
+        message.Change = earlier.Change?.IsOfModel(entry) == true ? earlier.Change : EntityChange.WholeRowOf(entry);
         message.HasFailed = earlier.IsGivenUp;
         WorkRow row = new(entry, message.Change) { WasReset = true, HasFailed = earlier.IsGivenUp };
         SetWork(message, new([row], entry, earlier.CountAfter + NextNumber));

@@ -33,21 +33,14 @@ internal static class RolledBackMessages
     /// <summary>Notes a dropped message whose entity still has the values, as after Attach(), so that a later Update() would store them.</summary>
     public static void Dropped(PendingMessage message)
     {
-        foreach (var row in message.Work?.Rows.Where(KeepsValues) ?? [])
-            Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (
-                NeverStored,
-                row.Change
-            );
-
-        static bool KeepsValues(WorkRow row) =>
-            row
-                is {
-                    WasReset: true,
-                    IsUndone: false,
-                    Change.IsOnlyStamps: false,
-                    Entry.EntityState: not EntityState.Detached
-                }
-            && row.Change.IsHeldBy(row.Entry);
+        foreach (var row in message.Work?.Rows ?? [])
+        {
+            var isKept = row is { WasReset: true, IsUndone: false, Entry.EntityState: not EntityState.Detached };
+            if (!isKept || row.Change.IsOnlyStamps || !row.Change.IsHeldBy(row.Entry))
+                continue;
+            var messages = Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry));
+            messages[message.Value.GetType()] = (NeverStored, row.Change);
+        }
     }
 
     /// <summary>The entity no longer holds changes that rolled back.</summary>
@@ -75,10 +68,10 @@ internal static class RolledBackMessages
                 if (span.Outcome == SpanOutcome.Intact)
                     continue;
                 taken ??= [.. TakenBy(batch, entities).Select(each => (each.Row, each.Message))];
-                if (
-                    !taken.Contains((row, message))
-                    && (change?.For(row)?.IsLeftIn(row) ?? EntityChange.WritesWholeRow(row))
-                )
+                var isLeft = change is null
+                    ? EntityChange.WritesWholeRow(row)
+                    : !change.IsOfModel(row) || change.IsLeftIn(row);
+                if (isLeft && !taken.Contains((row, message)))
                     return (row, message);
             }
         }

@@ -163,7 +163,8 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         var early = dice.OneIn(2) ? db.Entry(edit.Form) : null;
         Apply(edit);
         await ReloadAsync(edit.Form, early);
-        await GoOnAsync(edit, edit.IsTraceable);
+        // A reload leaves out complex collections, which the application may have stored with its own SQL.
+        await GoOnAsync(edit, edit.IsTraceable && edit.Field != Field.Element);
     }
 
     private Task Reset(Edit edit)
