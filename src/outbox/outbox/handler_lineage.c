@@ -108,11 +108,12 @@ static bool has_class(const tracing *t, const trilha_move *move) {
   return false;
 }
 
-/* A move at the item's name whose class the build lacks, if messages still depend on it or the item would repeat it. */
+/* A move whose class the build lacks, if messages at the item's names still depend on it, or the item would go on from
+ * one of its steps. */
 static const trilha_move *abandoned_move(const tracing *t, const trilha_declared *item) {
   for (const trilha_move *move = t->history->moves; move != NULL; move = move->next) {
-    if (!trilha_text_equal(move->type_pattern, item->type_pattern) ||
-        trilha_move_step_named(move, item->name) == NULL || has_class(t, move))
+    if (!trilha_text_equal(move->type_pattern, item->type_pattern) || has_class(t, move) ||
+        (trilha_move_step_named(move, item->name) == NULL && trilha_move_step_named(move, item->formerly) == NULL))
       continue;
     for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
       if (step->has_work || !step->has_begun ||
@@ -146,12 +147,12 @@ static trilha_status refuse_unnamed_class(const tracing *t, const trilha_declare
       trilha_buffer_add_format(&missing, "%s\"%.*s\"", missing.size > 0 ? " or " : "", TRILHA_SHOWN(k->place));
   }
   if (missing.size == 0) return trilha_buffer_check(&missing, err);
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "HANDLER_AMBIGUOUS",
-      "%.*s is unknown at '%.*s', where a class that handles %.*s is moving, retiring or still has "
-      "messages. If you renamed it, write renamedFrom: %.*s. If it is new, write its own name there",
-      TRILHA_SHOWN(item->place), TRILHA_SHOWN(item->name), TRILHA_SHOWN(item->type_pattern),
-      TRILHA_SHOWN(trilha_buffer_text(&missing)));
+  return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_AMBIGUOUS",
+                          "%.*s is unknown at '%.*s', where a class that handles %.*s is moving, retiring or still has "
+                          "messages. If you renamed it, write renamedFrom: %.*s. If it is a new class, write "
+                          "renamedFrom: \"%.*s\"",
+                          TRILHA_SHOWN(item->place), TRILHA_SHOWN(item->name), TRILHA_SHOWN(item->type_pattern),
+                          TRILHA_SHOWN(trilha_buffer_text(&missing)), TRILHA_SHOWN(item->place));
 }
 
 trilha_status trilha_handler_lineages_check(const trilha_declaration *declaration,

@@ -73,11 +73,16 @@ static trilha_status add_place(const matching *m, trilha_move_step *step, trilha
 
 /* --- stored moves ------------------------------------------------------------------------------------------------- */
 
-/* Whether the item, under `name`, is the handler of the move. */
+/* Whether the item, under `name`, is the handler of the move. A class at the move's current name comes before one at a
+ * former name, which is then a new handler. */
 static bool fits(const matching *m, const trilha_move *move, const trilha_declared *item, trilha_text name) {
   const trilha_move_step *step = trilha_move_step_named(move, name);
   if (step == NULL || !trilha_text_equal(move->type_pattern, item->type_pattern)) return false;
   if (trilha_move_has(move, item->lineage)) return true;
+  const trilha_text current = trilha_move_current(move)->name;
+  if (!is_alone(item) && !trilha_text_equal(name, current) && !trilha_text_equal(item->name, current) &&
+      count_declared(m, item->type_pattern, current) > 0)
+    return false;
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (trilha_role_handles(other->role) && trilha_text_equal(other->type_pattern, item->type_pattern) &&
         trilha_move_step_named(move, other->name) != NULL && trilha_move_has(move, other->lineage) &&
@@ -394,7 +399,8 @@ static trilha_status refuse_swapped_route(const matching *m, const trilha_declar
   }
   return lost == NULL ? TRILHA_OK
                       : refuse_without_line(m, item, lost->place, lost->name,
-                                            "If a new handler takes its place, keep the old one as retired.");
+                                            "If this is a new handler, keep the old one as retired, or discard its "
+                                            "messages once its last replica has ended.");
 }
 
 /* Two handlers would share inbox rows, and each would skip what the other has done. */

@@ -154,12 +154,57 @@ static void a_renamed_class_does_not_leave_a_shared_name_a_second_time(void **st
   end(&w);
 }
 
+static void a_new_class_at_a_former_name_does_not_join_the_move_of_a_renamed_one(void **state) {
+  world w = begin(state);
+  deploy(&w, BUILD(ITEM(LISTENER, "a", "A", ), ROUTE("a")));
+  remove_as_a_migration(&w, "a");
+  deploy(&w, BUILD(ITEM(LISTENER, "b", "A", FORMERLY("a")), ROUTE("b")));
+  let_moves_settle(&w);
+  for (int starts = 0; starts < 2; starts++) {
+    const trilha_declared_result result =
+        declare(&w, BUILD(ITEM(LISTENER, "b", "A2", ), ITEM(LISTENER, "a", "New", ), ROUTE("a"), ROUTE("b")));
+    assert_true(runs_at(&result.placements[0], "b") && runs_at(&result.placements[1], "a"));
+  }
+  end(&w);
+}
+
+static void a_class_that_is_renamed_with_its_second_move_needs_a_line_and_a_rollback_follows_it(void **state) {
+  world w = begin(state);
+  const trilha_declaration *second = BUILD(ITEM(LISTENER, "b", "A", FORMERLY("a")), ROUTE("b"));
+  deploy(&w, BUILD(ITEM(LISTENER, "a", "A", ), ROUTE("a")));
+  remove_as_a_migration(&w, "a");
+  deploy(&w, second);
+  let_moves_settle(&w);
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "c", "A2", FORMERLY("b")), ROUTE("c")), "HANDLER_AMBIGUOUS", "\"A\""));
+  deploy(&w, BUILD(ITEM(LISTENER, "c", "A2", FORMERLY("b"), WAS("A")), ROUTE("c")));
+  assert_true(runs_at(declare(&w, second).placements, "b a c"));
+  end(&w);
+}
+
+static void a_backlog_at_the_new_name_does_not_keep_the_former_module_alive(void **state) {
+  world w = begin(state);
+  deploy(&w, BUILD(ITEM(LISTENER, "a", "A", INBOX("sales")), ROUTE("a")));
+  remove_as_a_migration(&w, "a");
+  deploy(&w, BUILD(ITEM(LISTENER, "b", "A", INBOX("billing"), FORMERLY("a"), REACHES("sales")), ROUTE("b")));
+  const trilha_declaration *alone = BUILD(ITEM(LISTENER, "b", "A", INBOX("billing")), ROUTE("b"));
+  assert_true(refuses(&w, alone, "HANDLER_INBOX_CHANGED", "module 'sales'"));
+  enqueue(&w, "paid");
+  let_moves_settle(&w);
+  trilha_producer_run(&w.p, w.p.pg != NULL ? "DROP TRIGGER outbox_message_never_changed ON {p}outbox_message"
+                                           : "DROP TRIGGER {p}outbox_message_no_update");
+  trilha_producer_run(&w.p, w.p.pg != NULL ? "UPDATE {p}outbox_message SET created_at = created_at - interval '2 h'"
+                                           : "UPDATE {p}outbox_message SET created_us = created_us - 7200000000");
+  const trilha_declared_result result = declare(&w, alone);
+  assert_true(runs_at(result.placements, "b a") && result.placements->former_inbox.data == NULL);
+  end(&w);
+}
+
 static void a_new_class_that_names_itself_does_not_take_the_move_of_a_deleted_one(void **state) {
   world w = begin(state);
   deploy(&w, BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "A", ), ROUTE("a")));
   deploy(&w, BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "b", "A", FORMERLY("a")), ROUTE("b")));
-  assert_true(
-      refuses(&w, BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", )), "HANDLER_AMBIGUOUS", "own name"));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", )), "HANDLER_AMBIGUOUS",
+                      "new class, write renamedFrom: \"C\""));
   const trilha_declared_result result =
       start(&w, "3", BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", WAS("C"))));
   assert_true(runs_at(&result.placements[1], "a"));
@@ -279,6 +324,9 @@ int main(void) {
       TEST(renamed_classes_that_part_need_a_line),
       TEST(a_class_that_is_renamed_on_its_way_to_a_shared_name_needs_a_line_until_it_has_arrived),
       TEST(a_renamed_class_does_not_leave_a_shared_name_a_second_time),
+      TEST(a_new_class_at_a_former_name_does_not_join_the_move_of_a_renamed_one),
+      TEST(a_class_that_is_renamed_with_its_second_move_needs_a_line_and_a_rollback_follows_it),
+      TEST(a_backlog_at_the_new_name_does_not_keep_the_former_module_alive),
       TEST(a_new_class_that_names_itself_does_not_take_the_move_of_a_deleted_one),
       TEST(a_rollback_finds_its_class_in_a_move_whose_first_start_failed),
       TEST(classes_that_move_together_keep_their_moves_when_they_are_renamed),

@@ -188,9 +188,18 @@ internal sealed class Declaration
                 Name = name,
                 Consumer = name,
                 Subscriptions = Destination.ByMessage(
-                    byModule[like.Module].OrderBy(each => like.Module.Handlers.IndexOf(each.Handler))
+                    byModule[like.Module].Select(Alone).OrderBy(each => like.Module.Handlers.IndexOf(each.Handler))
                 ),
             };
+
+        // The former module's row stands for the classes that have stayed there, which would skip the message.
+        Subscription Alone(Subscription each) =>
+            each.FormerInbox is { } former && byModule[former].Any(other => other.Message.Name == each.Message.Name)
+                ? each with
+                {
+                    FormerInbox = null,
+                }
+                : each;
     }
 
     private Destination HomeOf(Subscription subscription) => host.Destinations[subscription.Handler.Destination];

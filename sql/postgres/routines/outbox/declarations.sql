@@ -148,6 +148,14 @@ BEGIN
     FROM jsonb_to_recordset(p_declaration -> 'schedules')
         s (name text, cron text, time_zone text, type text, destinations text)
     ON CONFLICT DO NOTHING;
+    -- A relay of release 0.8.0 that was taken for ended repeats its declaration, without p_steps. It may have missed its
+    -- handler's move, and must not bring the former route back.
+    UPDATE {{p}}outbox_declared d
+    SET move = m.move
+    FROM {{p}}outbox_move m
+    JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move
+    WHERE p_steps IS NULL AND d.build = p_build AND d.move IS NULL AND d.role = 'handler'
+        AND m.type_pattern = d.type_pattern AND m.destination_name = d.name AND c.destination_name <> d.name;
     INSERT INTO {{p}}outbox_move AS m (type_pattern, move, step, destination_name, places, shared, since)
     SELECT s.type, s.move, s.step, s.name, s.places, s.shared,
         CASE WHEN s.step = 0 THEN timestamptz 'epoch' WHEN s.begun THEN clock_timestamp() END

@@ -103,6 +103,40 @@ public class ModuleMoveTests : Deployments
     }
 
     [Fact]
+    public async Task A_class_that_leaves_in_two_steps_takes_no_message_from_the_one_that_stays()
+    {
+        await using Site site = new(Store.Sqlite);
+        site.Migrate("add", "purchasing");
+        await (await StartAsync(t => t.Handle<Approved, Planning>(), t => t, "purchasing")).Host.StopAsync();
+        site.Migrate("add", "planning");
+        var second = await StartAsync(
+            t => t.HandleAt<Approved, Planning>("planning", movingFrom: "purchasing"),
+            t => t,
+            "planning"
+        );
+        await site.UntilMovedAsync("planning");
+        await second.Host.StopAsync();
+        site.Database.Query("UPDATE outbox_purchasing.outbox_move SET since_us = since_us - 7200000000 WHERE step > 0");
+
+        SwapRoutes(site, "planning", "forecast");
+        await site.SendAsync(second, 3);
+        var third = await StartAsync(
+            t => t,
+            t => t.HandleAt<Approved, Forecast>("forecast", movingFrom: "planning", renamedFrom: $"{typeof(Planning)}"),
+            "forecast"
+        );
+        await site.SendAsync(third, 3);
+        await site.AssertHandledOnceAsync();
+        Assert.Equal(6, third.Reservations.Count(note => note == "stays"));
+
+        Task<App> StartAsync(
+            Func<TrilhaBuilder<PurchasingDb>, TrilhaBuilder<PurchasingDb>> purchasing,
+            Func<TrilhaBuilder<BudgetDb>, TrilhaBuilder<BudgetDb>> budget,
+            string route
+        ) => site.StartAsync(budget, route, purchasing: t => purchasing(t.Handle<Approved, Stays>()));
+    }
+
+    [Fact]
     public async Task Between_databases_it_is_refused_and_the_printed_steps_work()
     {
         await using Site site = new(Store.Sqlite);
@@ -169,6 +203,12 @@ public class ModuleMoveTests : Deployments
             if (int.TryParse(context.Read<Approved>().Note.AsSpan(2), out var number) && number >= bug.LosesAnswersFrom)
                 throw new InvalidOperationException("The answer is lost.");
         }
+    }
+
+    private sealed class Stays(PurchasingDb db) : IMessageHandler<Approved>
+    {
+        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
+            db.Database.ExecuteSqlAsync($"INSERT INTO reservations (note) VALUES ('stays')", cancellationToken);
     }
 
     private sealed class Planning(PurchasingDb db, Bug bug) : IMessageHandler<Approved>
