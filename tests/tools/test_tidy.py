@@ -7,14 +7,14 @@ import sys
 import tempfile
 
 from support import tap
-from tidy_rules import checkout, code, documents, modules, systems
+from tidy_rules import checkout, code, documents, modules, node, systems
 from tidy_rules.source import Tree
 
 TOOLS = pathlib.Path(__file__).parent.parent.parent / "tools"
 TIDY = TOOLS / "tidy"
 sys.dont_write_bytecode = True
 
-RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + systems.RULES + checkout.RULES + documents.RULES}
+RULES = {rule.__name__: rule for rule in modules.RULES + node.RULES + code.RULES + systems.RULES + checkout.RULES + documents.RULES}
 
 # A tree of two rooms that keeps every rule.
 CLEAN = {
@@ -57,6 +57,11 @@ static int forward(row *r) { return names[0][0] + table[0].a + r->time; }
     "docs/reference/diagnostics.md": "| `log.appended` | said after |\n",
     "tests/fault/fault-points.md": "| `log.append.before_commit` | where |\n",
     "README.md": "# Log\n\n[limits](docs/reference/limits.md) [here](#log) [web](https://example.org/x)\n",
+    "bindings/node/src/LAYERS": "# lowest first\nbase\norm/*\nclient\n.\n",
+    "bindings/node/src/base/text.ts": "import { join } from 'node:path';\nimport { cut } from './cut.js';\n",
+    "bindings/node/src/orm/pg/adapter.ts": "import type { Text } from '../../base/text.js';\n",
+    "bindings/node/src/client/adapters.ts": "export const load = () => require('../orm/pg/adapter.js');\n",
+    "bindings/node/src/index.ts": "export * from './client/adapters.js';\n",
     "sql/queries/x.sql": "CREATE TABLE t();\n",
     "sql/sqlite/queries/log.sql": "-- name: append\n-- no lock\nSELECT 1;\n",
 }
@@ -67,6 +72,12 @@ BROKEN = {
     "table_names_the_modules_that_exist_and_has_no_circle": [
         ({"src/MODULES": "base: log\nlog: base\n"}, "circle"), ({"src/MODULES": "base:\nlog: base\nnone: base\n"}, "src/none/meson.build"),
         ({"src/MODULES": "base:\nlog: base sky\n"}, "sky"), ({"src/stray/a.c": "/* x */\n"}, "no module"), ({"src/MODULES": "# none\n"}, "no table")],
+    "node_folders_import_only_lower_layers": [
+        ({"bindings/node/src/base/cut.ts": "import { load } from '../client/adapters.js';\n"}, "base may not import client"),
+        ({"bindings/node/src/base/cut.ts": "import type {\n  Pool,\n} from '../orm/pg/adapter.js';\n"}, "base may not import orm/pg"),
+        ({"bindings/node/src/base/cut.ts": "export type Bus = import('../index.js').Bus;\n"}, "base may not import ."),
+        ({"bindings/node/src/orm/knex/adapter.ts": "const pg = require('../pg/adapter.js');\n"}, "orm/knex may not import orm/pg"),
+        ({"bindings/node/src/stray/a.ts": "export {};\n"}, "stray is not in")],
     "top_folders_form_no_circle": [
         ({"src/MODULES": "base:\nlog: base\n[left]\na:\nb: c\n[right]\nc:\nd: a\n"}, "'b' uses 'c'")],
     "include_lines_agree_with_the_table": [

@@ -1,4 +1,6 @@
-export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus/bus.js';
+export { EventBus, openBus } from './bus/bus.js';
+export type { Health } from './health/health.js';
+export type { SubscribeOptions } from './log/subscriptions.js';
 export type { ConcurrencyOptions } from './log/concurrency.js';
 export type { ConsumerOptions } from './log/consumer.js';
 export type { RetryOptions } from './log/retry.js';
@@ -12,6 +14,7 @@ export {
   outsideDelivery,
 } from './handlers/delivery.js';
 export type {
+  Audited,
   ConsultarEventosDto,
   ConsumerState,
   DLQEntrada,
@@ -35,8 +38,9 @@ export type {
   TypeVersion,
 } from './foundation/dto.js';
 export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './foundation/errors.js';
-export type { KafkaSettings } from './log/kafka.js';
-export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './session/options.js';
+export type { KafkaSettings } from './session/kafka-settings.js';
+export type { Diagnostic, LogLevel } from './foundation/diagnostics.js';
+export type { ArchiveOptions, BusOptions, TypeSource } from './session/options.js';
 export type {
   InstallOutboxOptions,
   OutboxEnvelope,

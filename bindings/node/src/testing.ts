@@ -1,24 +1,20 @@
 import { randomBytes } from 'node:crypto';
 import { type EventBus, openBus } from './bus/bus.js';
+import { majorOf } from './foundation/dto.js';
 import { invalidArgument } from './foundation/errors.js';
+import { checkMilliseconds } from './foundation/options.js';
 import { copyJson } from './foundation/payload.js';
+import { now, sleep } from './foundation/timers.js';
 import { checkDelayMs } from './outbox/delay.js';
-import { MemoryOutbox } from './testing/memory-outbox.js';
-import { type MessageClass, majorOf } from './outbox/message.js';
-import { acceptMocks } from './testing/mock-transaction.js';
+import type { MessageClass } from './outbox/message.js';
 import { Outbox, type OutboxMessage, type OutboxOptions } from './outbox/outbox.js';
 import { type EnqueuedMembers, type Recorded, Recorder } from './outbox/recorded.js';
-import type { OutboxEnvelope } from './relay/relay.js';
 import { schedulesOfBus } from './outbox/schedules.js';
-import {
-  type BusOptions,
-  TEST_SETTINGS,
-  type TestSettings,
-  checkMilliseconds,
-  withConnectionString,
-} from './session/options.js';
+import type { OutboxEnvelope } from './relay/relay.js';
+import { type BusOptions, TEST_SETTINGS, type TestSettings, withConnectionString } from './session/options.js';
 import { createTemporaryStore } from './session/temporary-stores.js';
-import { now, sleep } from './foundation/timers.js';
+import { MemoryOutbox } from './testing/memory-outbox.js';
+import { acceptMocks } from './testing/mock-transaction.js';
 
 export { type SelfTestFinding, selfTest } from './testing/self-test.js';
 export type { EnqueuedMembers };

@@ -1,17 +1,6 @@
-import { type ConsumerOptions, RunningConsumer, handlerName } from '../log/consumer.js';
-import { restartAfterFailures } from './consumer-restarts.js';
+// The public class of a bus. Its methods check their arguments, and leave the work to the folders below.
 import {
-  type DeadMessage,
-  type DeadMessageFilter,
-  type DeadMessageId,
-  type RetryDeadMessageOptions,
-  type WhichOutbox,
-  listDeadMessages,
-  retryDeadMessage,
-} from '../relay/dead-messages.js';
-import type { ManipuladorEvento } from '../handlers/delivery.js';
-import type { Handler } from '../handlers/running-delivery.js';
-import {
+  type Audited,
   type ConsultarEventosDto,
   type ConsumerState,
   type DLQEntrada,
@@ -27,33 +16,20 @@ import {
   reviveEvent,
   reviveRows,
 } from '../foundation/dto.js';
-import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { withHostFaults } from '../session/host-faults.js';
-import { Metrics, type MetricsOptions } from '../health/metrics.js';
-import { KafkaSubscriptions } from '../log/kafka.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import { refuseIgnoredValues } from '../session/option-values.js';
-import {
-  ARCHIVE_OPTIONS,
-  type ArchiveOptions,
-  type BusOptions,
-  type TypeSource,
-  checkMilliseconds,
-} from '../session/options.js';
-import { type OutboxOperator, outboxOperator } from '../relay/outbox-operator.js';
+import { ignore, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions, requireText } from '../foundation/options.js';
 import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
-import {
-  type InstallOutboxOptions,
-  type Relay,
-  type RelayOptions,
-  RunningRelay,
-  installOutbox,
-} from '../relay/relay.js';
+import { now, sleep, within } from '../foundation/timers.js';
+import type { ManipuladorEvento } from '../handlers/delivery.js';
+import type { Handler } from '../handlers/running-delivery.js';
+import { Checks } from '../health/checks.js';
+import { type Health, healthOf } from '../health/health.js';
+import { Metrics, type MetricsOptions } from '../health/metrics.js';
+import { type ConsumerOptions, RunningConsumer } from '../log/consumer.js';
+import { KafkaSubscriptions } from '../log/kafka.js';
 import { type ReplayOptions, replayEvents } from '../log/replay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from '../log/search.js';
-import { type RetryOptions, retryArguments, retryOf } from '../log/retry.js';
-import { Session } from '../session/session.js';
 import {
   type EraseSubjectOptions,
   type ExportSubjectOptions,
@@ -63,75 +39,38 @@ import {
   eraseSubject,
   searchSubject,
 } from '../log/subjects.js';
-import { Checks, type HealthFinding, type HealthWarning } from '../health/checks.js';
-import { now, sleep, within } from '../foundation/timers.js';
+import { type SubscribeOptions, subscribe, warnOfUnknownType } from '../log/subscriptions.js';
+import {
+  type DeadMessage,
+  type DeadMessageFilter,
+  type DeadMessageId,
+  type RetryDeadMessageOptions,
+  type WhichOutbox,
+  listDeadMessages,
+  retryDeadMessage,
+} from '../relay/dead-messages.js';
+import { type OutboxOperator, outboxOperator } from '../relay/outbox-operator.js';
+import {
+  type InstallOutboxOptions,
+  type Relay,
+  type RelayOptions,
+  RunningRelay,
+  installOutbox,
+} from '../relay/relay.js';
+import { warnOfMissingRoute } from '../relay/routes.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
+import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource } from '../session/options.js';
+import { Session } from '../session/session.js';
 import { typeArguments } from '../session/type-files.js';
 import { RunningWorker, type Worker } from '../session/worker.js';
-
-/** Who acts and why, for the audit trail. */
-export interface Audited {
-  /** Who acts. Default: the bus's `user`. */
-  user?: string;
-  /** Why. The audit trail keeps this text, so leave personal data out of it. */
-  reason: string;
-}
-
-export interface SubscribeOptions {
-  /**
-   * Runs the handler in the asynchronous context of the publish, and so in its ambient transaction if it has one.
-   * Default: the bus's `inheritContext`, or else true unless the publisher has a transaction; false for the decorator.
-   */
-  inheritContext?: boolean;
-  /**
-   * Retries a failed event with backoff before it becomes a dead letter; the colony's later events wait. Such a handler
-   * never inherits the publisher's context. Default: false, and true for the decorator.
-   */
-  retry?: boolean | RetryOptions;
-  /** The time limit of each call, as for a consumer; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
-  timeoutMs?: number;
-}
-
-export interface Health {
-  /** 'down' if this process cannot do its work. A stuck message or event leaves it 'up', and appears in `findings`. */
-  status: 'up' | 'down';
-  /** Why it is down, or what was lost. */
-  message?: string;
-  /** The publishes of this bus that have not finished. */
-  pendingPublishes?: number;
-  /** The deliveries of this bus that have not finished. */
-  pendingDeliveries?: number;
-  /** The event log's pending dead letters. Those of outboxes are in `deadMessages`. */
-  pendingDeadLetters?: number;
-  /** This bus's consumers and subscribing colonies that are retrying an event; absent when none is. The status stays 'up'. */
-  retrying?: number;
-  /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
-  lostEvents?: {
-    /** The first lost sequence number. */
-    firstSequence: string;
-    /** The last lost sequence number. */
-    lastSequence: string;
-  };
-  /**
-   * The problems that `trilha status` finds in the log and in the outboxes that this bus installs or relays, and the checks
-   * that could not run; absent when there are none. The log's pending dead letters are only counted.
-   * The check 'application' reports handlers that do not run, and work that does not share its transaction.
-   * Restarting this process would not repair them, so only a relay of its own that keeps restarting changes the status.
-   */
-  findings?: HealthFinding[];
-  /** The warnings of the same checks; absent when there are none. */
-  warnings?: HealthWarning[];
-  /** The dead messages of those outboxes; absent when there are none. */
-  deadMessages?: number;
-}
+import { restartAfterFailures } from './consumer-restarts.js';
+import { Workers } from './workers.js';
 
 const DEAD_LETTERS_PAGE_MAX = 500;
-/** The part of a drain that is left when signals abort, so that handlers can clean up. */
-const ABORT_SHARE = 0.1;
 const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
 const CONSUMER_START_WAIT_MS = 10_000;
 
-const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true, retry: true, timeoutMs: true };
 const AUDITED: OptionNames<Audited> = { user: true, reason: true };
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true,
@@ -152,10 +91,6 @@ const DEAD_LETTER_FILTERS: OptionNames<DeadLetterFilter> = {
   afterId: true,
   limite: true,
 };
-
-function requireText(name: string, value: unknown): void {
-  if (typeof value !== 'string') throw invalidArgument(`${name} must be a string`);
-}
 
 /** An open event bus. It keeps the process alive while it has work, or a consumer or relay runs. Every failure is a TrilhaError. */
 export class EventBus {
@@ -183,10 +118,8 @@ export class EventBus {
   readonly #session: Session;
   #metrics: Metrics | undefined;
   #checks?: Checks;
-  readonly #workers = new Set<RunningWorker>();
+  readonly #workers: Workers;
   readonly #kafka = new KafkaSubscriptions();
-  #draining = false;
-  #kafkaFailure: TrilhaError | undefined;
   /** @internal While true, subscriptions that Kafka feeds wait for startKafka(). */
   bootstrapping = false;
 
@@ -199,8 +132,10 @@ export class EventBus {
     if (!(session instanceof Session)) throw invalidArgument('a bus comes from openBus() or EventBusModule.forRoot()');
     markTarget(this);
     this.#session = session;
+    this.#workers = new Workers(session);
+    session.onRouteMissing = (schema, destination) => warnOfMissingRoute(session, schema, destination);
     if (session.forwardsToKafka)
-      this.#startInBackground(
+      this.#workers.startInBackground(
         () =>
           new RunningWorker(session, 'forward', 'the Kafka forwarder', {}, () => {
             throw invalidArgument('the forwarder has no handler');
@@ -220,23 +155,7 @@ export class EventBus {
 
   /** @internal */
   get relays(): RunningRelay[] {
-    return [...this.#workers].filter((worker) => worker instanceof RunningRelay);
-  }
-
-  /** Nobody awaits these starts, so a failure is logged and reported by health(). */
-  #startInBackground<T extends RunningWorker>(start: () => T): T | undefined {
-    try {
-      return this.#track(start());
-    } catch (error) {
-      const { code, message } = (this.#kafkaFailure = error as TrilhaError);
-      this.#session.log({
-        level: 'error',
-        name: 'worker.failed',
-        message: `Kafka cannot be used: ${message}`,
-        fields: { code },
-      });
-      return undefined;
-    }
+    return [...this.#workers.all].filter((worker) => worker instanceof RunningRelay);
   }
 
   /** @internal Starts the subscriptions that Kafka feeds, and gives their groups a moment to form. */
@@ -245,8 +164,8 @@ export class EventBus {
     if (this.#session.closing || !this.#session.runsConsumers) return;
     const consumers = this.#kafka
       .take()
-      .map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
-    if (this.#kafkaFailure !== undefined) throw this.#kafkaFailure;
+      .map((options) => this.#workers.startInBackground(() => new RunningConsumer(this.#session, options)));
+    if (this.#workers.kafkaFailure !== undefined) throw this.#workers.kafkaFailure;
     if (consumers.length === 0) return;
     await within(KAFKA_JOIN_WAIT_MS, Promise.all(consumers.map((consumer) => consumer?.started())));
   }
@@ -291,84 +210,25 @@ export class EventBus {
     options: SubscribeOptions,
     starting?: () => Promise<void> | undefined,
   ): void {
-    refuseUnknownOptions('inscrever', options, SUBSCRIBE_OPTIONS);
-    if (typeof (options.inheritContext ?? true) !== 'boolean')
-      throw invalidArgument('inheritContext must be true or false');
-    if (options.inheritContext && options.retry)
-      throw invalidArgument('inheritContext needs retry: false, because a retry outlives its publisher');
-    requireText('tipo', tipo);
-    requireText('colonia', colonia);
-    if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
-    const { timeoutMs } = options;
-    checkMilliseconds('timeoutMs', timeoutMs ?? 0);
-    const attempts = retryOf(options.retry)?.attempts;
-    if (this.#session.isFedFromKafka(colonia, tipo)) {
-      if (options.inheritContext)
-        throw invalidArgument(`${colonia} reads from Kafka, so it has no publisher's context: remove inheritContext`);
-      const later: Handler = (event, delivery) =>
-        starting?.()?.then(() => manipulador(event, delivery)) ?? manipulador(event, delivery);
-      this.#kafka.add(
-        colonia,
-        tipo,
-        { handler: Object.defineProperty(later, 'name', { value: manipulador.name }), timeoutMs },
-        retryOf(options.retry),
-      );
-      if (!this.bootstrapping)
-        void Promise.resolve()
-          .then(() => this.startKafka())
-          .catch(() => undefined);
-      return;
-    }
-    this.#session.register(
-      'subscribe',
-      {
-        tipo,
-        colonia,
-        name: handlerName(manipulador),
-        ...retryArguments(options.retry, this.#session.test.retryDelayMs),
-      },
-      {
-        inheritsContext: options.inheritContext ?? this.#session.inheritContext,
-        read(parsed) {
-          const event = parsed as EventoConsultado;
-          return {
-            handler: manipulador,
-            timeoutMs,
-            attempts,
-            value: event,
-            colonia,
-            eventId: event.event_id,
-            correlationId: event.correlacao_id,
-            tracestate: event.tracestate,
-            tipos: [tipo],
-            notBefore: starting?.(),
-          };
-        },
-      },
-    );
-    if (!this.#session.subscribedTypes.has(tipo) && !this.bootstrapping) void this.#warnOfUnknownType(tipo);
-    this.#session.subscribedTypes.add(tipo);
-  }
-
-  /** Not an error, since the type may be registered later. */
-  async #warnOfUnknownType(tipo: string): Promise<void> {
-    if (await this.#session.job('isKnownType', { tipo }).catch(() => true)) return;
-    const message = `the type ${JSON.stringify(tipo)} is not registered, so its subscribers get nothing: check its spelling, or register it`;
-    this.#session.warnOnce('subscriber.type_unknown', message, { tipo });
+    const isNew = !this.#session.subscribedTypes.has(tipo);
+    const fromKafka = subscribe(this.#session, this.#kafka, { tipo, colonia, manipulador, starting }, options);
+    if (this.bootstrapping) return;
+    if (fromKafka) void Promise.resolve().then(() => this.startKafka().catch(ignore));
+    else if (isNew) void warnOfUnknownType(this.#session, tipo);
   }
 
   /** @internal Ends an application's start. A consumer that is slow to start does not hold the application back. */
   async startConsumers(all: ConsumerOptions[]): Promise<void> {
     const consumers = (this.#session.runsConsumers ? all : []).map((options) =>
-      this.#track(new RunningConsumer(this.#session, options, this.#active())),
+      this.#workers.track(new RunningConsumer(this.#session, options, this.#workers.active())),
     );
     // started() logs what it waits for.
     const started = (consumer: RunningConsumer): Promise<void> => within(CONSUMER_START_WAIT_MS, consumer.started());
     const types = [...this.#session.subscribedTypes];
-    await Promise.all([...consumers.map(started), ...types.map((tipo) => this.#warnOfUnknownType(tipo))]);
+    await Promise.all([...consumers.map(started), ...types.map((tipo) => warnOfUnknownType(this.#session, tipo))]);
     for (const [i, consumer] of consumers.entries()) {
       // If no successor can be created, health() goes on reporting the failure.
-      restartAfterFailures(this, this.#session, this.#workers, consumer, all[i]).catch(() => undefined);
+      restartAfterFailures(this, this.#session, this.#workers.all, consumer, all[i]).catch(() => undefined);
     }
   }
 
@@ -494,7 +354,7 @@ export class EventBus {
   ): Promise<Reprocessed> {
     requireText('colonia', colonia);
     refuseUnknownOptions('reprocessarPendentesDLQ', by ?? {}, { user: true, address: true });
-    if (this.#draining) return { reprocessados: 0, motivo: 'not finished in time' };
+    if (this.#workers.draining) return { reprocessados: 0, motivo: 'not finished in time' };
     const { reprocessados, falhas, motivo } = (await this.#session.job('reprocess', {
       colonia,
       user: by.user,
@@ -518,14 +378,14 @@ export class EventBus {
       this.#session.warnOnce('consumer.disabled', message);
       return { done: Promise.resolve(), stop: () => Promise.resolve() };
     }
-    const consumer = this.#track(
-      new RunningConsumer(this.#session, options as unknown as ConsumerOptions, this.#active()),
+    const consumer = this.#workers.track(
+      new RunningConsumer(this.#session, options as unknown as ConsumerOptions, this.#workers.active()),
     );
     try {
       await consumer.started();
     } catch (error) {
       await consumer.stop();
-      this.#workers.delete(consumer);
+      this.#workers.all.delete(consumer);
       throw error;
     }
     return consumer;
@@ -613,77 +473,14 @@ export class EventBus {
 
   /** Starts a relay that delivers an outbox's messages to handlers in this process, or to this bus. */
   startRelay(options: RelayOptions): Relay {
-    return this.#track(new RunningRelay(this.#session, options, this.#active()));
-  }
-
-  #active(): RunningWorker[] {
-    return [...this.#workers].filter((worker) => !worker.ended && !worker.stopping);
-  }
-
-  /** A worker that failed stays, for health(), until one of the same name replaces it. */
-  #track<T extends RunningWorker>(worker: T): T {
-    for (const other of this.#workers)
-      if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
-    this.#workers.add(worker);
-    worker.done.then(
-      () => this.#workers.delete(worker),
-      () => undefined,
-    );
-    return worker;
-  }
-
-  /** Without an event log, the outboxes are the store. */
-  async #probeStore(checks: Checks): Promise<Pick<Health, 'pendingDeadLetters'>> {
-    const session = this.#session;
-    if (session.hasLog) return { pendingDeadLetters: (await this.obterEstatisticasDLQ()).total_pendentes };
-    await Promise.all(checks.toProbe().map((outbox) => session.job('listOutbox', { ...outbox, which: 'known' })));
-    return {};
+    return this.#workers.track(new RunningRelay(this.#session, options, this.#workers.active()));
   }
 
   /** Reports 'down' when the store does not answer in time, a consumer or relay has failed, or the bus is closing. */
   async health(timeoutMs = 2000): Promise<Health> {
     if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
       throw invalidArgument('health takes a number of milliseconds');
-    try {
-      if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
-      const checks = (this.#checks ??= new Checks(this.#session));
-      const [statistics, results] = await Promise.all([
-        within(timeoutMs, this.#probeStore(checks)),
-        checks.results(timeoutMs / 2),
-      ]);
-      if (statistics === undefined)
-        return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
-      const { publishes, deliveries, retrying, lostFirst, lostLast } = this.#session.counts();
-      const starting = [...this.#workers].flatMap(
-        (worker) => (worker instanceof RunningConsumer && worker.slowStart) || [],
-      );
-      const counts: Omit<Health, 'status'> = {
-        pendingPublishes: publishes,
-        pendingDeliveries: deliveries,
-        ...statistics,
-        ...withHostFaults(results, [...this.#session.hostFaults.values(), ...starting]),
-      };
-      if (retrying > 0) counts.retrying = retrying;
-      if (lostFirst !== undefined && lostLast !== undefined)
-        counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
-      const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
-      if (this.#kafkaFailure !== undefined)
-        return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
-      const restarting = results.findings?.find(({ kind }) => kind === 'relay_failing');
-      if (failed === undefined && restarting !== undefined)
-        return {
-          status: 'down',
-          message: `the relay of ${restarting.subject} is restarting: ${restarting.code}`,
-          ...counts,
-        };
-      if (failed === undefined && counts.lostEvents !== undefined)
-        counts.message = `acknowledged events ${lostFirst} to ${lostLast} were lost`;
-      if (failed === undefined) return { status: 'up', ...counts };
-      return { status: 'down', message: `${failed.name} has stopped: ${failed.failure?.code}`, ...counts };
-    } catch (error) {
-      // The code alone: health endpoints are often public, and the message can name hosts and paths.
-      return { status: 'down', message: `the store cannot be read: ${(error as TrilhaError).code}` };
-    }
+    return await healthOf(this.#session, (this.#checks ??= new Checks(this.#session)), this.#workers, timeoutMs);
   }
 
   /**
@@ -709,7 +506,7 @@ export class EventBus {
   }
 
   async #isIdle(): Promise<boolean> {
-    const consumers = [...this.#workers].filter(
+    const consumers = [...this.#workers.all].filter(
       (worker) => worker instanceof RunningConsumer && !worker.ended,
     ) as RunningConsumer[];
     if (!this.#session.quiet) return false;
@@ -720,36 +517,9 @@ export class EventBus {
     return this.#session.quiet && last === (await this.obterMaiorSequence()) && this.#session.quiet;
   }
 
-  /**
-   * @internal Stops consumers and relays and waits for the work in progress, but still accepts publishes.
-   *
-   * Shortly before the time ends it aborts their signals, and in the `last` drain those of subscribers too.
-   */
+  /** @internal See Workers.drain(). */
   async quiesce(timeoutMs: number, last = false): Promise<void> {
-    const deadline = now() + timeoutMs;
-    let abortAt = deadline - timeoutMs * ABORT_SHARE;
-    const waitFor = async (condition: () => boolean): Promise<boolean> => {
-      for (; !condition(); await sleep(1)) {
-        const time = now();
-        if (time >= abortAt) {
-          abortAt = Infinity;
-          this.#session.interrupt(last);
-        } else if (time >= deadline) {
-          return false;
-        }
-      }
-      return true; // not tested again: other threads may have made it false since
-    };
-    const workers = [...this.#workers];
-    this.#session.beginDrain();
-    for (const worker of workers) void worker.stop();
-    this.#draining = true;
-    try {
-      await waitFor(() => workers.every((worker) => worker.ended));
-      await this.#session.finishCurrentWork(waitFor);
-    } finally {
-      this.#draining = false;
-    }
+    await this.#workers.drain(timeoutMs, last);
   }
 
   /**

@@ -1,13 +1,12 @@
 // Tries once whether a client on PostgreSQL really joins. Its library may have changed in a way that no member shows.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { invalidArgument } from '../foundation/errors.js';
-import { rootOf } from './ambient.js';
-import { type Library, type Work, begin, dialectOf, libraryOf, queriesOf, withoutExtensions } from './adapters.js';
+import type { Work } from '../transaction/options.js';
 import { openScope } from '../transaction/scope.js';
 import { WITHOUT_JOINING } from '../transaction/wrap-method.js';
+import { begin } from './begin.js';
+import { adapterOf, dialectOf, queriesOf, rootOf } from './database.js';
 
-/** The others are joined through public methods, or refuse a write that cannot join. */
-const TRIED: Library[] = ['prisma', 'typeorm', 'knex', 'kysely', 'sequelize', 'mikro-orm'];
 const MARK = "SELECT pg_catalog.set_config('trilha.trial', $1::text, false) AS mark";
 const READ = "SELECT pg_catalog.current_setting('trilha.trial', true) AS mark";
 const UNDO = new Error('the trial is over');
@@ -18,7 +17,7 @@ const trials = new AsyncLocalStorage<{ isRunning: boolean }>();
 
 /** A setting follows its transaction as a row does. Each one here is rolled back. */
 async function joins(client: object, tx: object): Promise<boolean> {
-  const [own, joined] = [queriesOf(withoutExtensions(tx)), queriesOf(withoutExtensions(client))];
+  const [own, joined] = [queriesOf(tx), queriesOf(client)];
   await own.query(MARK, ['outer']);
   if (openScope()?.savepoints === undefined || (await joined.query(READ, []))[0].mark !== 'outer') return false;
   const nested: Work = () => joined.query(MARK, ['nested']).then(() => Promise.reject(UNDO));
@@ -45,8 +44,8 @@ async function attempt(client: object, transact: (work: Work) => Promise<unknown
 
 /** @internal Refuses a client that does not join. `transact` runs its work in a transaction of that client. */
 export async function requireJoining(client: object, transact: (work: Work) => Promise<unknown>): Promise<void> {
-  if (!TRIED.includes(libraryOf(client)) || dialectOf(client) !== 'postgres' || trials.getStore()?.isRunning) return;
-  const root = rootOf(client) as object;
+  if (!adapterOf(client).needsTrial || dialectOf(client) !== 'postgres' || trials.getStore()?.isRunning) return;
+  const root = rootOf(client);
   // Another caller's trial may have failed by its own time limit or context.
   let hasJoined = verdicts.has(root) ? await verdicts.get(root)?.catch(() => undefined) : undefined;
   if (hasJoined === undefined) {

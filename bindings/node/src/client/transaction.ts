@@ -1,61 +1,41 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
-import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { completeQueries, completionOf } from '../handlers/completion.js';
-import { observeDrizzleQueries } from '../orm/drizzle/lazy-queries.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import { ambientTransaction, noteAmbientSource, rootOf } from './ambient.js';
-import { refuseLateStatements } from '../orm/bypassed-writes.js';
-import { databaseError, isDatabaseError } from '../foundation/database-errors.js';
-import {
-  type TransactionOf,
-  type TransactionOptions,
-  type Work,
-  adapterOf,
-  begin,
-  checkBegin,
-  connectionOf,
-  dataSourceOf,
-  dialectOf,
-  fullAdapterOf,
-  hasOtherPlugins,
-  isQueryFunction,
-  isRunner,
-  isTransaction,
-  libraryOf,
-} from './adapters.js';
-import { inDialect } from '../transaction/dialects.js';
-import { commitIsChecked, guardClient, guardForeign, queues } from './foreign-transactions.js';
-import type { HandlerLevel } from '../races/handler-level.js';
-import { requireLevel } from '../transaction/isolation.js';
-import { hasOneConnection, joinAfterBegin, joinBeforeBegin, joinOwn, visiblePoolOf } from './join.js';
-import { requireJoining } from './join-trial.js';
-import { isMockClient, runMockTransaction } from '../testing/mock-transaction.js';
-import { inSavepoint } from '../transaction/nested.js';
 import { guardConnection } from '../driver/pg/guard.js';
 import { connectionIn } from '../driver/pg/join.js';
-import type { PgPipeline } from '../driver/pg/pipeline.js';
+import { type PgPipeline, pipelines } from '../driver/pg/pipeline.js';
+import { databaseError, isDatabaseError } from '../foundation/database-errors.js';
+import { type TrilhaError, ignore, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
+import { completeQueries, completionOf } from '../handlers/completion.js';
 import { awaitEndOfLeft } from '../transaction/deadlock.js';
-import { withHandlerLimit } from '../orm/prisma/timeout.js';
-import { preventCommit } from './run-statement.js';
-import { Scope, endedError, enter, frameOn } from '../transaction/scope.js';
-import { beginOnSqlite } from '../driver/sqlite/transaction.js';
+import { inDialect } from '../transaction/dialects.js';
+import { requireLevel } from '../transaction/isolation.js';
+import { inSavepoint } from '../transaction/nested.js';
+import type { TransactionOptions, Work } from '../transaction/options.js';
+import { type IsolationRule, Scope, endedError, enter, frameOn } from '../transaction/scope.js';
 import { StandbyWait } from '../transaction/standby.js';
 import {
+  type Watch,
+  addCallback,
   checkBeforeCommit,
   newWatch,
-  scopeWatches,
   survivingCallbacks,
-  type Watch,
   watches,
   withCause,
 } from '../transaction/watch.js';
+import { type TransactionOf, isRunner } from './adapters.js';
+import { ambientTransaction, noteAmbientSource } from './ambient.js';
+import { adopt, begin, beginJoined, checkBegin } from './begin.js';
+import { adapterOf, behindRunner, connectionOf, dialectOf, isTransaction, poolOf, rootOf } from './database.js';
+import { requireJoining } from './join-trial.js';
+import { commitIsChecked, guardClient, preventCommit, queueOf, queues } from './run-statement.js';
 
 export interface WatchedTransactionOptions extends TransactionOptions {
   /** Receives what an afterCommit() callback throws. Default: a process warning. */
   onAfterCommitError?: (error: unknown) => void;
 }
 
-const OPTIONS: OptionNames<WatchedTransactionOptions> = {
+/** @internal */
+export const TRANSACTION_OPTIONS: OptionNames<WatchedTransactionOptions> = {
   isolationLevel: true,
   timeoutMs: true,
   maxWaitMs: true,
@@ -66,13 +46,17 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
 /** @internal What the transaction of a handler or an inbox has. Its work may be repeated. */
 export interface Attempt {
   pipeline?: PgPipeline;
-  level?: HandlerLevel;
+  level?: IsolationRule;
 }
+
+/** @internal testOutbox() sets these. Each returns nothing for a real client or transaction. */
+export const mocks: {
+  transaction?<R>(db: object, work: (tx: never) => R | PromiseLike<R>): Promise<R> | undefined;
+  callbacks?(): (() => unknown)[] | undefined;
+} = {};
 
 /** The scopes around work in transactions that others began, by the transaction's key. */
 const adopted = new WeakMap<object, Scope>();
-
-const ignore = (): void => undefined;
 
 /** It would run after the commit, and belongs to the caller, for whom it may never end. */
 function refuseObservable(): never {
@@ -81,10 +65,10 @@ function refuseObservable(): never {
   );
 }
 
-const flush = (tx: object): unknown => (isQueryFunction(tx) ? undefined : adapterOf(tx).flush?.(tx));
+const flush = (tx: object): unknown => adapterOf(tx).flush?.(tx);
 
 async function completed<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
-  observeDrizzleQueries(tx);
+  adapterOf(tx).observe?.(tx);
   const result = await completeQueries(await work(), refuseObservable);
   await flush(tx);
   return result;
@@ -98,21 +82,20 @@ export async function runWork<R>(
   { join }: TransactionOptions,
 ): Promise<R> {
   const complete = (): Promise<R> => completed(tx, work);
-  const { key } = connectionOf(tx);
-  const client = db && isRunner(db) ? db.tx : (db ?? {});
-  if (join === false || isQueryFunction(tx) || watches.has(key)) return complete();
-  if (frameOn(rootOf(tx)) || frameOn(visiblePoolOf(client))) return complete();
+  const { key, dialect } = connectionOf(tx);
+  const client = behindRunner(db);
+  if (join === false || dialect === 'unknown' || watches.has(key)) return complete();
+  if (frameOn(rootOf(tx)) || frameOn(poolOf(client))) return complete();
   guardClient(tx, true);
   for (let other = adopted.get(key); other !== undefined; other = adopted.get(key)) {
     if (other.state === 'open') return other.track(enter({ scope: other, inWork: true }, complete));
     await other.ended;
   }
   const scope = new Scope(rootOf(tx));
-  scope.adopted = true;
   adopted.set(key, scope);
   scope.atEnd(() => adopted.delete(key));
   return scope.run(async () => {
-    await joinOwn(scope, client, tx);
+    await adopt(scope, client, tx);
     const { savepoints } = scope;
     const result = await scope.open(tx, complete);
     await savepoints?.inTurn(() => savepoints.restoreSettings());
@@ -142,7 +125,26 @@ export function transaction<D extends object, R>(
   work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
-  return isMockClient(db) ? runMockTransaction(db, work) : runTransaction(db, work, options);
+  return mocks.transaction?.(db, work) ?? runTransaction(db, work, options);
+}
+
+/**
+ * Calls `callback` after the commit of a transaction(), and never after a rollback, also not of a savepoint.
+ *
+ * Callbacks run in order, before transaction() resolves. A crash loses them: use the outbox for what must happen.
+ * Their errors do not undo the commit. In an ambient transaction, transaction() must have begun the outermost one.
+ * With Prisma 8, pass the outermost `tx`. A query function has no afterCommit().
+ */
+export async function afterCommit(tx: object, callback: () => unknown): Promise<void> {
+  if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');
+  if (mocks.callbacks?.()?.push(callback)) return;
+  const connection = connectionOf(tx);
+  const watch = watches.get(connection.key);
+  if (watch === undefined)
+    throw invalidArgument(
+      "afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction, or that of @Transactional(), does not report its commit",
+    );
+  await addCallback(watch, connection, callback);
 }
 
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
@@ -153,18 +155,20 @@ async function joinAmbient<R>(
   options: TransactionOptions,
 ): Promise<R> {
   const connection = connectionOf(tx);
-  if (!commitIsChecked(connection))
+  if (!commitIsChecked(tx))
     throw invalidArgument(
       "Trilha cannot check the commit of this client's own transaction, so half of a failed transaction() could commit with it: begin the outermost transaction with transaction()",
     );
-  guardForeign(tx, connection);
+  guardClient(tx);
+  guardConnection(connection.client);
+  const queue = queueOf(tx, connection);
   try {
     const result = await runWork(db, tx, () => work(tx), options);
-    await queues.get(connection.key)?.pending;
+    await queue.pending;
     await checkBeforeCommit(connection, newWatch());
     return result;
   } catch (error) {
-    await queues.get(connection.key)?.pending;
+    await queue.pending;
     await preventCommit(tx, 'a transaction() that had joined this one failed', error).catch(ignore);
     throw error;
   }
@@ -173,7 +177,7 @@ async function joinAmbient<R>(
 /** Runs `work` on `tx`, which is that of `scope`, or an ORM's transaction that has joined it. */
 async function runNested<R>(scope: Scope, tx: object, work: (tx: object) => R | PromiseLike<R>): Promise<R> {
   const connection = connectionOf(tx);
-  const watch = scopeWatches.get(scope);
+  const { watch } = scope;
   if (watch !== undefined && !watches.has(connection.key)) {
     watches.set(connection.key, watch);
     scope.atEnd(() => watches.delete(connection.key));
@@ -192,7 +196,7 @@ async function runNested<R>(scope: Scope, tx: object, work: (tx: object) => R | 
 
 /** @internal The transaction whose work has called this code on `client`. It may have just ended. */
 export function outerScope(client: object): Scope | undefined {
-  const frame = frameOn(rootOf(client)) ?? frameOn(visiblePoolOf(client));
+  const frame = frameOn(rootOf(client)) ?? frameOn(poolOf(client));
   return frame?.inWork ? frame.scope : undefined;
 }
 
@@ -203,11 +207,12 @@ export async function runTransaction<D extends object, R>(
   options: WatchedTransactionOptions,
   attempt?: Attempt,
 ): Promise<R> {
-  refuseUnknownOptions('transaction', options, OPTIONS);
+  refuseUnknownOptions('transaction', options, TRANSACTION_OPTIONS);
   checkBegin(db, options);
   const work = typedWork as (tx: object) => R | PromiseLike<R>;
-  const client = isRunner(db) ? db.tx : db;
-  [db, dataSourceOf(client)].forEach(noteAmbientSource);
+  const client = behindRunner(db);
+  noteAmbientSource(db);
+  if (client !== db) noteAmbientSource(client);
   const scope = outerScope(client);
   if (scope !== undefined && scope.state !== 'open') {
     await scope.ended;
@@ -230,9 +235,9 @@ export async function runTransaction<D extends object, R>(
   if (scope === undefined) return await joinAmbient(db, open, atLevel, options);
   const nested = (tx: object): Promise<R> => runNested(scope, tx, atLevel);
   // A runner, another library on the same pool, other plugins and a unit of work each need a transaction object of their own.
-  const hasUnitOfWork = adapterOf(client).flush !== undefined;
-  const differs = isRunner(db) || libraryOf(client) !== libraryOf(scope.tx) || hasOtherPlugins(client, scope.tx);
-  const needsOwnTx = hasUnitOfWork || (ambient === undefined && differs);
+  const adapter = adapterOf(client);
+  const differs = isRunner(db) || adapter !== adapterOf(scope.tx) || adapter.hasOtherPlugins?.(client, scope.tx);
+  const needsOwnTx = adapter.flush !== undefined || (ambient === undefined && differs);
   return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)), {
     flush: adapterOf(open).flush && (() => flush(open)),
   });
@@ -246,25 +251,22 @@ export async function runOutermost<R>(
   attempt?: Attempt,
 ): Promise<R> {
   const { pipeline, level } = attempt ?? {};
-  const beginOptions = { ...options, fresh: attempt !== undefined };
-  const client = isRunner(db) ? db.tx : db;
+  const client = behindRunner(db);
   const { join = true } = options;
   guardClient(client, join);
-  if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
+  if (dialectOf(client) === 'sqlite' || adapterOf(client).isSingle?.(client)) await awaitEndOfLeft(rootOf(client));
   const scope = new Scope(rootOf(client), join);
   scope.level = level;
-  scope.pipeline = pipeline;
+  if (pipeline !== undefined) pipelines.set(scope, pipeline);
   const standby = new StandbyWait();
-  const watch: Watch = { ...newWatch(), standby, pipeline };
-  scopeWatches.set(scope, watch);
+  const watch: Watch = (scope.watch = { ...newWatch(), standby, inbox: pipeline });
   let lastCallback = 0;
   const watchedWork: Work = async (tx) => {
-    const connection = connectionOf(tx);
+    const connection = (watch.connection = connectionOf(tx));
     let result: R;
     guardConnection(connection.client);
-    joinAfterBegin(scope, client, tx);
-    if (fullAdapterOf(tx)) connection.client = connectionIn(scope);
-    refuseLateStatements(scope, client, tx);
+    if (scope.savepoints === undefined) await adopt(scope, client, tx);
+    connection.client ??= connectionIn(scope);
     watches.set(connection.key, watch);
     try {
       result = await scope.open(tx, () => completed(tx, () => work(tx)));
@@ -278,14 +280,7 @@ export async function runOutermost<R>(
     return result;
   };
   const committed = await scope
-    .run(async () => {
-      const joined = await joinBeforeBegin(scope, client);
-      const start = (given: Work): Promise<unknown> =>
-        dialectOf(client) === 'sqlite'
-          ? beginOnSqlite(scope, db, given, beginOptions)
-          : begin(isRunner(db) ? db : joined, given, beginOptions);
-      return options.timeoutMs === undefined ? withHandlerLimit(client, watchedWork, start) : start(watchedWork);
-    })
+    .run(() => beginJoined(scope, db, watchedWork, { ...options, fresh: attempt !== undefined }))
     .catch((error: unknown) => {
       const refusal = pipeline?.refusal;
       throw refusal ? withCause(refusal, watch) : error;

@@ -1,6 +1,6 @@
 import type { CanActivate, ModuleMetadata, Type } from '@nestjs/common';
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { type ConsoleOutbox, checkOutbox } from '../relay/outboxes.js';
 
 /** Give either `tenants`, or `allTenants`, which also suits an application without tenants. */

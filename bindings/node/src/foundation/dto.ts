@@ -288,6 +288,19 @@ export interface TypeVersion {
   schema: object;
 }
 
+/** Who acts and why, for the audit trail. */
+export interface Audited {
+  /** Who acts. Default: the bus's `user`. */
+  user?: string;
+  /** Why. The audit trail keeps this text, so leave personal data out of it. */
+  reason: string;
+}
+
+/** @internal */
+export function majorOf(version: string): string {
+  return version.split('.', 1)[0];
+}
+
 const BIGINTS = ['id', 'sequence_number', 'last_sequence', 'retry_sequence', 'oldest_unfinished'];
 
 function bigintsAsText(this: object): object {

@@ -84,3 +84,6 @@ export function invalidArgument(message: string): TrilhaError {
 export function closedError(): TrilhaError {
   return new TrilhaError({ code: 'ASYNC_CLOSED', kind: 'cancelled', message: 'the bus is closed' });
 }
+
+/** @internal For a rejection that is reported elsewhere, or that nobody could act on. */
+export const ignore = (): void => undefined;

@@ -7,6 +7,9 @@ const { clearTimeout, setTimeout } = timers;
 /** @internal */
 export const { clearInterval, setImmediate, setInterval } = timers;
 
+/** @internal */
+export const TIMER_MAX_MS = 2 ** 31 - 1;
+
 /** @internal Monotonic milliseconds. */
 export const now = performance.now.bind(performance);
 

@@ -1,8 +1,7 @@
 // Finds the work that a handler's result stands for. An Observable, for one, does nothing until it is subscribed.
 import { types } from 'node:util';
-import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { runOnce } from '../orm/drizzle/lazy-queries.js';
+import type { AroundDelivery, Delivery } from './delivery.js';
 import type { RunningDelivery } from './running-delivery.js';
 
 interface Observable {
@@ -12,6 +11,12 @@ interface Observable {
 }
 
 const ARRAY_DEPTH_MAX = 4;
+
+/** @internal By prototype, for the queries that run again each time that they are awaited: awaits one without repeating it. */
+export const queryRunners = new WeakMap<object, (query: object) => Promise<unknown>>();
+
+const runOnce = (thenable: unknown): Promise<unknown> =>
+  queryRunners.get(Object.getPrototypeOf(thenable) as object)?.(thenable as object) ?? Promise.resolve(thenable);
 
 function isObservable(value: unknown): value is Observable {
   const members = value as Record<string | symbol, unknown> | null | undefined;

@@ -1,6 +1,6 @@
 // What an outbox handler throws to tell the relay what its failure concerns.
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 
 export interface DeliveryErrorOptions {
   /**

@@ -1,17 +1,16 @@
 // Runs handlers in the order that C prescribes, and reports their results.
 import { AsyncResource } from 'node:async_hooks';
+import { TrilhaError } from '../foundation/errors.js';
+import { PendingTable } from '../foundation/pending.js';
+import { now, within } from '../foundation/timers.js';
+import { type Span, endSpan, startSpan, withSpan, withTrace } from '../foundation/tracing.js';
 import { completeAround, completionOf } from './completion.js';
 import { type AroundDelivery, type Delivery, deliveries } from './delivery.js';
-import { TrilhaError } from '../foundation/errors.js';
-import { failureOf } from './failure.js';
+import { type Failure, failureOf } from './failure.js';
 import { LateCall, LateCalls } from './late-calls.js';
-import type { Arguments } from '../session/native.js';
-import { PendingTable } from '../foundation/pending.js';
 import { describeAttempt } from './process-span.js';
 import type { DeliveryOwner, HandlerFailure, RunningDelivery, Subject } from './running-delivery.js';
 import { StartQueue } from './start-queue.js';
-import { now, within } from '../foundation/timers.js';
-import { type Span, endSpan, startSpan, withSpan, withTrace } from '../foundation/tracing.js';
 
 export type { RunningDelivery };
 
@@ -27,7 +26,7 @@ const TOO_LATE = new TrilhaError({
 export interface Acknowledger extends DeliveryOwner {
   readonly aroundDelivery: AroundDelivery | undefined;
   /** False: the delivery was abandoned before. */
-  ack(delivery: number, failure?: Arguments): boolean;
+  ack(delivery: number, failure?: Failure): boolean;
   withdraw(delivery: number): void;
   /** Called once for each attempt, unless a shutdown withdraws it. */
   noteOutcome(subject: Subject, failure: HandlerFailure | undefined): void;
@@ -98,7 +97,7 @@ function invoke(task: Task): unknown {
   );
 }
 
-function reported(task: Task, thrown: unknown): Arguments {
+function reported(task: Task, thrown: unknown): Failure {
   const failure = failureOf(thrown, task.delivery.throwerOf(thrown)); // first, since the hook may change the error
   task.delivery.reportFailure(thrown);
   return failure;
@@ -249,7 +248,7 @@ export class Dispatcher {
 
   #call(task: Task): void {
     task.called = true;
-    let failure: Arguments | undefined;
+    let failure: Failure | undefined;
     try {
       const { publisher } = task;
       const result = publisher === undefined ? invoke(task) : publisher.runInAsyncScope(invoke, undefined, task);
@@ -266,12 +265,12 @@ export class Dispatcher {
     this.#finish(task, failure);
   }
 
-  #settled(task: Task, failure?: Arguments): void {
+  #settled(task: Task, failure?: Failure): void {
     this.#finish(task, failure);
     if (task.queue !== undefined) this.#advance(task.queue);
   }
 
-  #finish(task: Task, failure?: Arguments): void {
+  #finish(task: Task, failure?: Failure): void {
     const { delivery } = task;
     delivery.end();
     const succeeded = failure === undefined && delivery.lateResultCounts;

@@ -1,10 +1,10 @@
 // Shows a handler's failure when it happens: the error goes to the hook, and its class and place to the log.
+import type { Diagnostic } from '../foundation/diagnostics.js';
+import type { TrilhaError } from '../foundation/errors.js';
+import { now } from '../foundation/timers.js';
 import { classOf } from './cause.js';
 import { type Delivery, type HandlerErrorHook, outsideDelivery } from './delivery.js';
-import type { TrilhaError } from '../foundation/errors.js';
 import { isRefusal } from './failure.js';
-import type { Diagnostic } from '../session/options.js';
-import { now } from '../foundation/timers.js';
 
 /** The same failure of the same handler is logged once in this time. */
 const REPEAT_AFTER_MS = 60_000;

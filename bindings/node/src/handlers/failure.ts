@@ -1,8 +1,7 @@
 // Turns what a handler threw into the texts of its dead letter.
+import { TrilhaError } from '../foundation/errors.js';
 import { causeOf } from './cause.js';
 import { DeliveryError, OUTCOMES } from './delivery-error.js';
-import { TrilhaError } from '../foundation/errors.js';
-import type { Arguments } from '../session/native.js';
 
 type Members = Record<string, unknown>;
 
@@ -10,6 +9,9 @@ const CAUSES_MAX = 4;
 const PARTS_MAX = 8;
 /** The members of a thrown object that usually hold its reason. Others may hold credentials or a whole response. */
 const REASONS = ['status', 'statusCode', 'statusText', 'code', 'name', 'type', 'title', 'error', 'reason', 'detail'];
+
+/** The arguments of a failed delivery's acknowledgement: [name, value, name, value...]. */
+export type Failure = string[];
 
 /** TRILHA_ASYNC_LEVEL_REQUIRED */
 const REFUSED = String(OUTCOMES.length);
@@ -57,7 +59,7 @@ function describeCause(thrown: unknown, handler: string): string[] {
   }
 }
 
-function describe(thrown: unknown, handler: string): Arguments {
+function describe(thrown: unknown, handler: string): Failure {
   const failure = ['message', reasonOf(thrown, 0), ...describeCause(thrown, handler)];
   if (!isObject(thrown)) return failure;
   const { stack, code, permanent } = thrown;
@@ -80,8 +82,8 @@ function describe(thrown: unknown, handler: string): Arguments {
   return failure;
 }
 
-/** @internal The arguments of a failed delivery's acknowledgement. `handler` locates an error that has no frame of the application. */
-export function failureOf(thrown: unknown, handler: string): Arguments {
+/** @internal `handler` locates an error that has no frame of the application. */
+export function failureOf(thrown: unknown, handler: string): Failure {
   try {
     return describe(thrown, handler);
   } catch {

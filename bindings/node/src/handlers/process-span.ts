@@ -1,15 +1,16 @@
 // Describes the span of one attempt. A message's has the name and attributes of .NET's, and an event's those of the C library's.
 import type { EventoConsultado } from '../foundation/dto.js';
-import type { SpanDescription } from '../foundation/tracing.js';
-import type { OutboxEnvelope } from '../relay/relay.js';
+import type { SpanDescription, Trace } from '../foundation/tracing.js';
 import type { Delivery } from './delivery.js';
 import type { Subject } from './running-delivery.js';
 
 /** An application may set `occurred_at` by a clock that is ahead of the database's. */
 const CLOCK_SKEW_MS = 1000;
 
+type Envelope = Record<'message_type' | 'message_id' | 'destination' | 'occurred_at', string> & Trace;
+
 function describeMessage({ value, enqueuedAtMs = Infinity }: Subject): SpanDescription {
-  const { message_type, message_id, destination, occurred_at, traceparent } = value as OutboxEnvelope;
+  const { message_type, message_id, destination, occurred_at, traceparent } = value as Envelope;
   // A delayed message occurs when it is due. As a child, it would join a trace that ended long ago.
   const isDelayed = Date.parse(occurred_at) > enqueuedAtMs + CLOCK_SKEW_MS;
   return {

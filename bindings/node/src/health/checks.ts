@@ -1,8 +1,8 @@
 // The checks of `trilha status` on a bus's log and outboxes, for health().
-import type { Health } from '../bus/bus.js';
-import { completeAdvice } from '../session/native.js';
 import { now, within } from '../foundation/timers.js';
+import { completeAdvice } from '../session/native.js';
 import type { KnownOutbox, Session } from '../session/session.js';
+import type { Health } from './health.js';
 import { FEW, HANGS_MS, Samples } from './samples.js';
 
 /** A check that found a problem or could not run. `trilha doctor` shows its cause and its remedy. */

@@ -1,9 +1,10 @@
 // The metrics of a bus's log and outboxes, as one text for Prometheus.
-import { type NamedOutbox, outboxArguments } from '../relay/outboxes.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
 import { within } from '../foundation/timers.js';
 import type { OutboxMetric } from '../relay/outbox-records.js';
-import { refuseUnknownOptions } from '../session/native.js';
+import { type NamedOutbox, outboxArguments } from '../relay/outboxes.js';
+import type { EventCounts } from '../session/event-counts.js';
 import type { Session } from '../session/session.js';
 
 export interface MetricsOptions {
@@ -23,6 +24,29 @@ const OUTBOX_UP = 'trilha_outbox_up';
 function upMetric(name: string, subject: string, up: boolean): OutboxMetric {
   const help = `Whether the ${subject} could be read. Its other metrics are absent otherwise.`;
   return { name, help, type: 'gauge', samples: [{ labels: {}, value: Number(up) }] };
+}
+
+function samplesOf(counts: Map<string, Record<string, number>>, labels: Labels = {}): OutboxMetric['samples'] {
+  return [...counts].flatMap(([tipo, byStatus]) =>
+    Object.entries(byStatus).map(([status, value]) => ({ labels: { ...labels, tipo, status }, value })),
+  );
+}
+
+function eventMetrics({ published, processed }: EventCounts): OutboxMetric[] {
+  return [
+    {
+      name: 'trilha_events_published_total',
+      help: 'Publishes of this process, by type and outcome.',
+      type: 'counter',
+      samples: samplesOf(published),
+    },
+    {
+      name: 'trilha_events_processed_total',
+      help: "Attempts of this process's handlers, one for each event, by colony, type and outcome.",
+      type: 'counter',
+      samples: [...processed].flatMap(([colonia, types]) => samplesOf(types, { colonia })),
+    },
+  ];
 }
 
 /** Prometheus drops a sample whose labels repeat, so databases of one schema and one name are numbered. */
@@ -86,7 +110,7 @@ export class Metrics {
 
   async #logText(timeoutMs: number): Promise<string> {
     const log = await within(timeoutMs, this.#read<{ text: string }>('the log', 'logMetrics', {}));
-    const metrics = [upMetric(STORE_UP, 'log', log !== undefined), ...this.#session.eventCounts.metrics()];
+    const metrics = [upMetric(STORE_UP, 'log', log !== undefined), ...eventMetrics(this.#session.eventCounts)];
     return format([{ labels: {}, metrics }]) + (log?.text ?? '');
   }
 

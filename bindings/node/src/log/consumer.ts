@@ -1,17 +1,15 @@
 // Durable consumers. To add an option: declare it here, list it in CONSUMER_OPTIONS, and read it in native/bus.c.
-import { type ConcurrencyOptions, checkConcurrency } from './concurrency.js';
-import type { Delivery } from '../handlers/delivery.js';
-import type { Handler } from '../handlers/running-delivery.js';
 import { type StoredEvent, reviveEvent } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import type { HostFault } from '../session/host-faults.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import { refuseIgnoredValues } from '../session/option-values.js';
-import { checkMilliseconds } from '../session/options.js';
-import { type RetryOptions, retryArguments, retryOf } from './retry.js';
-import type { Session } from '../session/session.js';
+import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
 import { sleep } from '../foundation/timers.js';
+import type { Delivery } from '../handlers/delivery.js';
+import type { Handler } from '../handlers/running-delivery.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
+import type { HostFault, Session } from '../session/session.js';
 import { RunningWorker } from '../session/worker.js';
+import { type ConcurrencyOptions, checkConcurrency } from './concurrency.js';
+import { type RetryOptions, retryArguments, retryOf } from './retry.js';
 
 export interface ConsumerOptions<T extends string = string> extends ConcurrencyOptions {
   /** The receiver's name, such as 'billing'. Its cursors are stored under this name, so do not change it. */

@@ -1,7 +1,7 @@
 // Reads the log into memory.
 import { type StoredEvent, reviveEvent } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { refuseUnknownOptions } from '../session/native.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
 import type { Session } from '../session/session.js';
 
 export interface ReplayOptions {

@@ -1,6 +1,6 @@
 // The option `retry` of consumers and subscribers. The waiting is done in C.
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 
 /** Calls a failing handler again before its event becomes a dead letter. An error with `permanent: true` is not retried. */
 export interface RetryOptions {

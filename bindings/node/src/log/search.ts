@@ -1,6 +1,6 @@
 import { type ConsultarEventosDto, type EventoConsultado, reviveEvent, withToJson } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { refuseIgnoredValues } from '../session/option-values.js';
 import type { Session } from '../session/session.js';
 

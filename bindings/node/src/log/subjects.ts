@@ -1,6 +1,6 @@
 import { type EventoConsultado, reviveEvent } from '../foundation/dto.js';
-import { type ErrorDetails, invalidArgument, TrilhaError } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type ErrorDetails, TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import type { Session } from '../session/session.js';
 
 /** An outbox and its inbox. Those in the log's own database are found without being named. */

@@ -1,6 +1,6 @@
 // An application and its database often start together, so the modules wait for it, as TypeOrmModule does.
+import type { Diagnostic } from '../foundation/diagnostics.js';
 import { TrilhaError } from '../foundation/errors.js';
-import type { Diagnostic } from '../session/options.js';
 import { now, sleep } from '../foundation/timers.js';
 
 const WAIT_MS = 30_000;

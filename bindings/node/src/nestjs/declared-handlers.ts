@@ -2,15 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus/bus.js';
+import { findAdapter } from '../client/adapters.js';
+import { noteAmbientSource, unlessItThrows } from '../client/ambient.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { clearInterval, setInterval } from '../foundation/timers.js';
+import { fanOut } from '../handlers/fan-out.js';
+import type { Handler, LimitedHandler } from '../handlers/running-delivery.js';
 import { DEFAULT_WINDOW } from '../log/concurrency.js';
 import type { ConsumerOptions } from '../log/consumer.js';
-import type { Handler, LimitedHandler } from '../handlers/running-delivery.js';
-import { invalidArgument } from '../foundation/errors.js';
-import { observeDrizzleQueries } from '../orm/drizzle/lazy-queries.js';
-import { fanOut } from '../handlers/fan-out.js';
-import type { HostFault } from '../session/host-faults.js';
-import { noteAmbientSource } from '../client/ambient.js';
-import { clearInterval, setInterval } from '../foundation/timers.js';
+import type { HostFault } from '../session/session.js';
 import {
   type DeclaredHandler,
   areCopies,
@@ -175,7 +175,7 @@ export class DeclaredHandlers {
     this.#hasValues = true;
     for (const { instance } of providersOf(this.#modules)) {
       noteAmbientSource(instance);
-      observeDrizzleQueries(instance);
+      unlessItThrows(() => findAdapter(instance)?.observe?.(instance as object));
     }
   }
 

@@ -1,10 +1,10 @@
 // The decorators that declare handlers. discovery.ts finds what they record.
-import type { SubscribeOptions } from '../bus/bus.js';
-import type { ConsumerOptions } from '../log/consumer.js';
-import type { Delivery } from '../handlers/delivery.js';
 import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventTypes } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { checkMilliseconds } from '../session/options.js';
+import { checkMilliseconds } from '../foundation/options.js';
+import type { Delivery } from '../handlers/delivery.js';
+import type { ConsumerOptions } from '../log/consumer.js';
+import type { SubscribeOptions } from '../log/subscriptions.js';
 import type { MessageDeclaration } from './handle.js';
 import type { HandlerHistory } from './handler-history.js';
 

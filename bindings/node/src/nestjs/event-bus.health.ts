@@ -1,6 +1,6 @@
 import { Injectable, Optional } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import type { Health } from '../bus/bus.js';
+import type { Health } from '../health/health.js';
 import { providersOf } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
 

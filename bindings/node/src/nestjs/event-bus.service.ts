@@ -5,14 +5,14 @@ import {
   type OnModuleDestroy,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { EventBus, type Health } from '../bus/bus.js';
-import { type ConsumerOptions, STARTUP_SEQUENCE } from '../log/consumer.js';
+import { EventBus } from '../bus/bus.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { withHostFaults } from '../session/host-faults.js';
-import type { BusOptions } from '../session/options.js';
 import { acceptProxies } from '../foundation/proxies.js';
-import { Session } from '../session/session.js';
 import { now, within } from '../foundation/timers.js';
+import { type Health, withHostFaults } from '../health/health.js';
+import { type ConsumerOptions, STARTUP_SEQUENCE } from '../log/consumer.js';
+import type { BusOptions } from '../session/options.js';
+import { Session } from '../session/session.js';
 import type { Worker } from '../session/worker.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { DeclaredHandlers } from './declared-handlers.js';

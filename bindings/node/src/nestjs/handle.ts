@@ -1,10 +1,9 @@
 // The decorator that makes a method the handler of typed messages.
 import { invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
 import type { Delivery } from '../handlers/delivery.js';
-import { checkMilliseconds } from '../session/options.js';
-import type { TransactionOptions } from '../client/adapters.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import type { TransactionOptions } from '../transaction/options.js';
 import { declaring } from './decorators.js';
 import { type HandlerHistory, type HandlerHistoryOptions, historyOf } from './handler-history.js';
 

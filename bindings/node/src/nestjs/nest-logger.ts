@@ -1,6 +1,6 @@
 // Passes a diagnostic to the application's logger. Nest has no common form for fields, so each kind of logger gets its own.
 import { Logger } from '@nestjs/common';
-import { type Diagnostic, formatDiagnostic } from '../session/options.js';
+import { type Diagnostic, formatDiagnostic } from '../foundation/diagnostics.js';
 
 const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
 

@@ -10,7 +10,7 @@ import {
   UnauthorizedException,
 } from '@nestjs/common';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import { OPERATOR_OPTIONS, type OperatorJwtOptions, type OperatorOptions } from './operator.options.js';
 import { type HttpResponse, RateLimit } from './rate-limit.js';

@@ -8,11 +8,11 @@ import {
 } from '@nestjs/common';
 import { ModuleRef, ModulesContainer } from '@nestjs/core';
 import { invalidArgument } from '../foundation/errors.js';
-import { BUS_OPTIONS, type BusOptions } from '../session/options.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
-import { type InstallOutboxOptions, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Schedule, Schedules } from '../outbox/schedules.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type InstallOutboxOptions, type RelayOptions, outboxUrl } from '../relay/relay.js';
+import { BUS_OPTIONS, type BusOptions } from '../session/options.js';
 import { type PgConfig, connectionStringOf, isPgConfig } from '../session/pg-config.js';
 import { providersOf } from './discovery.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';

@@ -9,20 +9,14 @@ import {
   Optional,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { noteOutbox } from '../relay/outboxes.js';
+import { guardPoolOf } from '../client/database.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import { whenDatabaseAnswers } from './database-wait.js';
-import { declaring } from './decorators.js';
-import { itemsOfRoutes, methodsOfOutbox, withoutDataInErrors } from './destination-handlers.js';
-import { providersOf } from './discovery.js';
-import { EventBusService } from './event-bus.service.js';
-import { type HandlerHistoryOptions, historyOf } from './handler-history.js';
-import { MessageHandlers } from './message-handlers.js';
-import { OUTBOX_WAIT_MS, OutboxDeclaration } from './outbox-declaration.js';
-import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from './outbox-root.js';
-import type { RelayItem } from './placement.js';
-import { checkSchemaTools } from './schema-tools.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
+import { sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { within } from '../foundation/timers.js';
+import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
+import { Schedules } from '../outbox/schedules.js';
+import { noteOutbox } from '../relay/outboxes.js';
 import {
   BUILD,
   type InstallOutboxOptions,
@@ -34,12 +28,16 @@ import {
   outboxUrl,
 } from '../relay/relay.js';
 import { installedRoutes, warnOfUndeclaredRoutes } from '../relay/routes.js';
-import { Schedules } from '../outbox/schedules.js';
-import { sqliteFileOf } from '../foundation/sqlite-lock.js';
-import { within } from '../foundation/timers.js';
-import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
-import { guardPool } from '../driver/pg/guard.js';
-import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
+import { checkSchemaTools, clientsOf, warnIfUnreachable, warnOfOtherDatabase } from './database-clients.js';
+import { whenDatabaseAnswers } from './database-wait.js';
+import { declaring } from './decorators.js';
+import { itemsOfRoutes, methodsOfOutbox, withoutDataInErrors } from './destination-handlers.js';
+import { EventBusService } from './event-bus.service.js';
+import { type HandlerHistoryOptions, historyOf } from './handler-history.js';
+import { MessageHandlers } from './message-handlers.js';
+import { OUTBOX_WAIT_MS, OutboxDeclaration } from './outbox-declaration.js';
+import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from './outbox-root.js';
+import type { RelayItem } from './placement.js';
 
 export * from '../outbox/index.js';
 export { Handle, type HandleOptions } from './handle.js';
@@ -206,7 +204,7 @@ class RelayStarter implements OnApplicationBootstrap {
 
   private async bootstrap(): Promise<void> {
     const { relay } = this.options;
-    for (const { instance } of providersOf(this.modules)) if (isClient(instance)) guardPool(instance);
+    clientsOf(this.modules).forEach(guardPoolOf);
     await within(OUTBOX_WAIT_MS, this.checkClients());
     if (relay === false) return;
     await within(OUTBOX_WAIT_MS, this.checkLedger());
@@ -285,8 +283,7 @@ class RelayStarter implements OnApplicationBootstrap {
     const { options, bus } = this;
     if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install && !this.methods)) return;
     if (!this.methods) checkSchemaTools(this.modules, bus.session, urlOf(options, bus), options.schema);
-    const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
-    await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
+    await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, clientsOf(this.modules));
   }
 }
 

@@ -1,8 +1,7 @@
 // Names the types whose enqueue fails with NO_ROUTE, as in a web process that starts before its worker.
-import type { HostFault } from '../session/host-faults.js';
 import { definedTypes } from '../outbox/message.js';
 import { storedRoutes, takes } from '../relay/routes.js';
-import type { KnownOutbox, Session } from '../session/session.js';
+import type { HostFault, KnownOutbox, Session } from '../session/session.js';
 
 const TYPES_MAX = 20;
 

@@ -1,7 +1,6 @@
 // Names the schedules that a process without a relay has, and that no other process runs.
-import type { HostFault } from '../session/host-faults.js';
 import { declareHandlers } from '../relay/declaration.js';
-import type { KnownOutbox, Session } from '../session/session.js';
+import type { HostFault, KnownOutbox, Session } from '../session/session.js';
 
 const ONLY_READS = { routes: 'keep', onlyEnqueues: true } as const;
 

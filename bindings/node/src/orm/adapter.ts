@@ -1,153 +1,163 @@
-// What Trilha needs of a database library. Each library that it knows has an adapter, and an application can add one.
-import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import type { Row, Shapes, TransactionOptions, Values, Work } from '../client/adapters.js';
-import { guardPool } from '../driver/pg/guard.js';
+// What Trilha needs of a database library. client/adapters.ts lists the adapters, and adaptClient() makes one more.
 import type { PgPool } from '../driver/pg/join.js';
+import type { SqliteClient } from '../driver/sqlite/transaction.js';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import {
+  type Connection,
+  type Querier,
+  type TransactionState,
+  notInTransaction,
+  queriesThrough,
+} from '../transaction/connection.js';
+import type { BeginOptions, TransactionOptions, TransactionRunner, Work } from '../transaction/options.js';
 import type { Scope } from '../transaction/scope.js';
-import type { SqliteDriver } from '../driver/sqlite/lease.js';
+import { markOwn } from '../transaction/sql-text.js';
 
-/** Describes a database library to Trilha. `Client` is its outer client, and `Tx` its object for a transaction. */
-export interface ClientAdapter<Client extends object, Tx extends object> {
-  /** Returns the Pool of `pg` from which the client takes its connections. */
-  pool(client: Client): object | undefined;
-  /** Runs `work` in a new transaction. It commits and returns the result if `work` resolves, and otherwise rolls back and rejects. */
-  begin(client: Client, work: (tx: Tx) => Promise<unknown>): PromiseLike<unknown>;
-  /** Runs one statement, which has each of `$1`, `$2`… once and in order. Returns its rows, or an object with `rows`. */
-  query(tx: Tx, sql: string, values: (string | null)[]): PromiseLike<unknown>;
-  /** Writes the changes that a unit of work still holds in memory. It is called before a savepoint and before the commit. */
-  flush?(tx: Tx): PromiseLike<unknown>;
+/** @internal Runs a transaction() that is nested in none. */
+export type RunOutermost = (runner: TransactionRunner, work: Work) => Promise<unknown>;
+
+/** @internal `client` is a library's outer client, `tx` its object for a transaction, and `db` either of them. */
+export interface Adapter extends Querier {
+  /** The same for a client and its transactions. */
+  rootOf(db: object): object;
+  /** The library's name for its database or driver, such as 'postgres' or 'sqlite'. A mock may have none. */
+  driverOf(db: object): unknown;
+  /** A driver's connection can be both, and counts as outer. */
+  isTransaction(db: object): boolean;
+  /** Refuses an outer client, whose statements would commit on their own. */
+  stateOf(tx: object): TransactionState;
+  /** Runs `work` in a new top-level transaction. */
+  begin(client: object, work: Work, options: BeginOptions): PromiseLike<unknown>;
+  /** The Pool of `pg`, or what stands for the library's own pool. */
+  pool?(db: object): PgPool | undefined;
+  /** Required if driverOf() can name SQLite. */
+  sqlite?(client: object): SqliteClient;
+  /** Writes the changes that a unit of work still holds in memory. */
+  flush?(tx: object): PromiseLike<unknown>;
+
+  // Joining: the client's other statements run in the transaction of `scope`.
+
+  /** Called before each transaction begins. It may return another object to begin that on. */
+  join?(scope: Scope, client: object, options: TransactionOptions): object | void | Promise<object | void>;
+  /** Called once `tx` has begun, if join() has not caught its connection, or somebody else began it. */
+  adopt?(scope: Scope, tx: object, db: object): void | Promise<void>;
+  /** Joining relies on private members, so each client on PostgreSQL is tried once. */
+  needsTrial?: boolean;
+  /** Whether a client on PostgreSQL has one connection, and no pool. */
+  isSingle?(client: object): boolean;
+  /** Whether `tx` would give a query another schema, tenant or mapping than `client` does. */
+  hasOtherPlugins?(client: object, tx: object): boolean;
+
+  // The transactions that the application begins through the library.
+
+  /** Protects them, at each use of `db`. Only a client that `joins` needs their callbacks wrapped. */
+  guard?(db: object, joins: boolean, run: RunOutermost): void;
+  /** Takes the place of guardPool() on the result of pool(). */
+  guardPool?(db: object): void;
+  /** Absent if the library has no hook before its commit. */
+  own?: OwnTransactions;
+  /** Whether other callers' statements join one while it awaits. */
+  sharesConnection?(db: object): boolean;
+  /** The same object at each call, if the library keeps its transaction in the asynchronous context. */
+  ambientOf?(db: object): AmbientSource | undefined;
+
+  // What transaction() accepts.
+
+  /** Its transaction is its connection, which no runner can keep. */
+  isDriver?: boolean;
+  isSynchronous?(db: object): boolean;
+  /** It takes `timeoutMs` and `maxWaitMs`. */
+  hasTimeLimits?: boolean;
+  /** Refuses what only this library cannot do. */
+  checkBegin?(client: object, options: TransactionOptions): void;
+
+  // The application's providers.
+
+  /** False for an object that only looks like a client, such as a repository. Default: true, unless it `isDriver`. */
+  isClient?(db: object): boolean;
+  /** Called before a handler or a transaction's work may use `db`. */
+  observe?(db: object): void;
+  /** Refuses a client whose schema tools would drop Trilha's `schemas`. */
+  checkSchemaTools?(client: object, schemas: string[]): void;
 }
 
-/** A client that adaptClient() has returned. */
-export type AdaptedClient<Client, Tx> = Client & {
-  /** It exists only in the type. */
-  readonly '~transaction': Tx;
-};
-
-/** @internal */
-export interface BeginOptions extends TransactionOptions {
-  /** The work may be repeated, so it must not see what earlier work has left in memory. */
-  fresh?: boolean;
+/** @internal Keeps a library's own transaction from reporting a commit after one of Trilha's statements has failed. */
+export interface OwnTransactions {
+  /** Awaits `check` before the commit, and rolls back if that rejects. It is called once for each key. */
+  beforeCommit?(tx: object, check: () => Promise<void>): void;
+  /** In its place: runs `step` in a queue that the commit awaits and checks. */
+  enlist?<T>(tx: object, connection: Connection, step: () => Promise<T>): Promise<T>;
+  /** Why Trilha must not write in it. `isJoined`: it is inside a transaction(). */
+  refusalOf?(tx: object, isJoined: boolean): TrilhaError | undefined;
+  /** A refusal that takes a query, before each statement outside a transaction(). */
+  check?(tx: object): Promise<void> | undefined;
 }
 
-/** @internal The adapter of a library that Trilha knows. Its query() also takes the outer client. */
-export interface Adapter extends ClientAdapter<object, object> {
-  begin(client: object, work: Work, options?: BeginOptions): PromiseLike<unknown>;
-  /** For a statement that returns no rows, which SQLite's drivers run with another method. Default: query(). */
-  execute?(db: object, sql: string): unknown;
-}
-
-/** @internal Has the transaction around the running code in `tx`, as a TransactionHost does. */
+/** @internal Has the transaction around the running code in `tx`, as the TransactionHost of nestjs-cls does. */
 export interface AmbientSource {
   readonly tx: object;
   isTransactionActive(): boolean;
-  withoutTransaction(work: () => Promise<unknown>): Promise<unknown>;
-}
-
-/** @internal An adapter that also tells a library's objects apart, and hooks its pool. `db` is a client or a transaction. */
-export interface FullAdapter extends Adapter {
-  query(db: object, sql: string, values: Values): PromiseLike<Row[]>;
-  /** The same for a client and its transactions. */
-  rootOf(db: object): object;
-  /** 'postgres', 'sqlite', or the name of an unsupported driver. */
-  driverOf(db: object): string;
-  isTransaction(db: object): boolean;
-  /** The same for a transaction and its savepoints. Undefined for a client, and for a transaction that has ended. */
-  keyOf(db: object): object | undefined;
-  /** Lets the client's connections be lent to `scope`. It may be called again. */
-  join(client: object, scope: Scope): Promise<void> | void;
-  /** Protects the client's own transactions, and gives their callbacks a context. It may be called again. */
-  guard?(db: object): void;
-  /** Stands for a pool of the library's own. */
-  ownPool?(client: object): PgPool | undefined;
-  /** Absent if Trilha takes none of the library's own transactions. */
-  own?: OwnTransactions;
-  /** The same object at each call. */
-  ambientOf?(db: object): AmbientSource | undefined;
-}
-
-/** @internal For a transaction that the application has begun through its library. */
-export interface OwnTransactions {
-  /** That of `pg`, or on SQLite the one that `sqlite` takes. */
-  connectionOf(tx: object): Promise<object | undefined>;
-  /** Awaits `check` before the commit, and rolls back if that rejects. */
-  beforeCommit(tx: object, check: () => Promise<void>): void;
-  sqlite(tx: object): SqliteDriver;
-}
-
-const MEMBERS: OptionNames<ClientAdapter<object, object>> = { pool: true, begin: true, query: true, flush: true };
-
-/** By client and by transaction. */
-const adapted = new WeakMap<object, FullAdapter>();
-
-/** @internal The adapter that the application has given to this client or its transaction. */
-export const applicationAdapterOf = (db: object): FullAdapter | undefined => adapted.get(db);
-
-/** @internal Drivers return the rows, an object with `rows`, or a pair of the rows and metadata. */
-export function rowsOf(result: unknown): Row[] {
-  const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
-  if (!Array.isArray(rows)) throw noRows();
-  return (Array.isArray(rows[0]) ? rows[0] : rows) as Row[];
+  withoutTransaction?(work: () => Promise<unknown>): Promise<unknown>;
 }
 
 /** @internal */
-export function noRows(): Error {
-  return invalidArgument("the query function must return the driver's result, with its rows");
+export function dialectThrough(adapter: Adapter, db: object): Connection['dialect'] {
+  const driver = adapter.driverOf(db);
+  if (driver === 'sqlite' || driver === 'better-sqlite3') return 'sqlite';
+  if (driver === 'unknown') return driver;
+  if (typeof driver !== 'string' || /postgres|cockroach/.test(driver)) return 'postgres';
+  throw invalidArgument(`this client's driver is ${driver}: an outbox needs PostgreSQL or an SQLite file`);
 }
 
-function completed(client: object, given: ClientAdapter<object, object>): FullAdapter {
-  const open = new WeakSet<object>();
-  function poolOf(): Required<Shapes> {
-    const pool = given.pool(client) as Shapes | undefined;
-    if (typeof pool?.totalCount === 'number') return pool as Required<Shapes>;
-    throw invalidArgument(
-      "an adapter's pool() must return the Pool of pg that its client uses; with another driver, give enqueue() a query function",
-    );
-  }
-  const adapter: FullAdapter = {
-    pool: poolOf,
-    rootOf: () => client,
-    driverOf: () => 'postgres',
-    isTransaction: (db) => db !== client,
-    keyOf: (db) => (open.has(db) ? db : undefined),
-    join: () => undefined,
-    flush: given.flush?.bind(given),
-    query: async (db, sql, values) =>
-      rowsOf(await (db === client ? poolOf().query(sql, values) : given.query(db, sql, values))),
-    begin: (_client, work, { isolationLevel } = {}) =>
-      given.begin(client, async (tx) => {
-        if (Object(tx) !== tx || tx === client)
-          throw invalidArgument("an adapter's begin() must pass the transaction's own object to its work");
-        adapted.set(tx, adapter);
-        open.add(tx);
-        try {
-          if (isolationLevel) await given.query(tx, `SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`, []);
-          return await work(tx);
-        } finally {
-          open.delete(tx);
-        }
-      }),
+/** @internal A joined connection tells Trilha's statements from the application's by a mark in their text. */
+export function connectionThrough(adapter: Adapter, tx: object): Connection {
+  const { query, execute } = queriesThrough(adapter, tx);
+  return {
+    ...adapter.stateOf(tx),
+    dialect: dialectThrough(adapter, tx),
+    query: (sql, values) => query(markOwn(sql), values),
+    execute: (sql) => execute(markOwn(sql)),
   };
-  poolOf();
-  return adapter;
+}
+
+/** @internal `key` is undefined for an outer client, and for a transaction that has ended. */
+export function stateOfKey(key: object | undefined, what = 'this client'): TransactionState {
+  if (key === undefined) throw notInTransaction(what);
+  return { key };
 }
 
 /**
- * Makes the client of another library work with transaction(), Inbox and OutboxModule's `client`, and returns it.
- *
- * The library must run on a Pool of `pg`. Trilha joins the client's statements to the open transaction there.
+ * @internal The work's failure is the outcome. If its ROLLBACK fails too, a library such as Drizzle, Knex or Kysely throws that
+ * error instead. Knex also settles as soon as the work ends its `tx`, and takes a rollback without an error for success.
  */
-export function adaptClient<Client extends object, Tx extends object>(
-  client: Client,
-  adapter: ClientAdapter<Client, Tx>,
-): AdaptedClient<Client, Tx> {
-  refuseUnknownOptions('an adapter', adapter, MEMBERS);
-  if (Object(client) !== client)
-    throw invalidArgument("adaptClient() takes the library's client, and then its adapter");
-  for (const name of ['pool', 'begin', 'query'] as const)
-    if (typeof adapter[name] !== 'function') throw invalidArgument(`an adapter needs the method ${name}()`);
-  adapted.set(client, completed(client, adapter));
-  guardPool(client);
-  return client as AdaptedClient<Client, Tx>;
+export function keepingCause(begin: Adapter['begin']): Adapter['begin'] {
+  return async (client, work, options) => {
+    let result: Promise<unknown> | undefined;
+    try {
+      return await begin(client, (tx) => (result = work(tx)), options);
+    } finally {
+      await result;
+    }
+  };
+}
+
+/** @internal */
+export function refuseForeignConnection(): never {
+  throw invalidArgument(
+    "this transaction's connection is not from the client's pool, so the client's other statements would commit separately: an adapter's pool() must return the Pool that its begin() uses",
+  );
+}
+
+/** @internal */
+export function uncheckedCommitError(): TrilhaError {
+  return invalidArgument(
+    'Trilha cannot check the commit of this transaction, so it could lose writes: pass the tx of a supported version of Prisma or TypeORM, without a wrapper',
+  );
+}
+
+/** @internal */
+export function unknownLibrary(): TrilhaError {
+  return invalidArgument(
+    'expected a client or transaction of pg, Prisma, TypeORM, Drizzle, MikroORM, Kysely, Knex, Sequelize or better-sqlite3; with another library, call adaptClient(), or give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
+  );
 }

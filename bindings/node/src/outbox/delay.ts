@@ -1,5 +1,5 @@
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 
 /** When a message is due: `delayMs` from now by the database's clock, or at `dueAt`. */
 export type Delay = (

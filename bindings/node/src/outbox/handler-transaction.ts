@@ -1,19 +1,20 @@
 // Runs a handler's transaction until it has lost no race.
-import { withCauseOf } from '../handlers/cause.js';
-import { completionOf } from '../handlers/completion.js';
-import { type Delivery, currentDelivery } from '../handlers/delivery.js';
-import { DeliveryError } from '../handlers/delivery-error.js';
-import { type RunningDelivery, UNNAMED_HANDLER } from '../handlers/running-delivery.js';
-import { ambientTransaction, rootOf } from '../client/ambient.js';
-import { catalogColumns } from '../races/catalog.js';
-import { ConflictQueue } from '../races/conflict-queue.js';
-import { type TransactionOf, dialectOf, isRunner, isTransaction } from '../client/adapters.js';
-import { databaseError, isDatabaseError, isProvenRace } from '../foundation/database-errors.js';
-import { type HandlerAttempt, HandlerLevel, READ_COMMITTED_ADVICE } from '../races/handler-level.js';
-import { isRefusal } from '../handlers/failure.js';
-import type { StandbyFunction } from '../transaction/standby.js';
+import { type TransactionOf, isRunner } from '../client/adapters.js';
+import { ambientTransaction } from '../client/ambient.js';
+import { behindRunner, dialectOf, isTransaction, rootOf } from '../client/database.js';
 import { statement } from '../client/run-statement.js';
 import { type WatchedTransactionOptions, outerScope, runTransaction } from '../client/transaction.js';
+import { databaseError, isDatabaseError, isProvenRace } from '../foundation/database-errors.js';
+import { withCauseOf } from '../handlers/cause.js';
+import { completionOf } from '../handlers/completion.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import { type Delivery, currentDelivery } from '../handlers/delivery.js';
+import { isRefusal } from '../handlers/failure.js';
+import { type RunningDelivery, UNNAMED_HANDLER } from '../handlers/running-delivery.js';
+import { catalogColumns } from '../races/catalog.js';
+import { ConflictQueue } from '../races/conflict-queue.js';
+import { type HandlerAttempt, HandlerLevel, READ_COMMITTED_ADVICE } from '../races/handler-level.js';
+import type { StandbyFunction } from '../transaction/standby.js';
 
 const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
 const READ_CATALOG = { postgres: `SELECT ${catalogColumns('core.lock_pattern')}` };
@@ -40,7 +41,7 @@ export class HandlerTransactions {
       ? isTransaction(db.tx)
       : (outerScope(db) ?? ambientTransaction(rootOf(db))) !== undefined;
     if (joins) return tryOnce();
-    if (isolationLevel === 'read committed' || dialectOf(isRunner(db) ? db.tx : db) === 'sqlite')
+    if (isolationLevel === 'read committed' || dialectOf(behindRunner(db)) === 'sqlite')
       return this.#conflicts.run(delivery, tryOnce);
     const called = (delivery as RunningDelivery | undefined)?.handlerName;
     const attempt: HandlerAttempt = {

@@ -1,34 +1,35 @@
 import { createHash } from 'node:crypto';
-import { completionOf } from '../handlers/completion.js';
-import { type Delivery, currentDelivery } from '../handlers/delivery.js';
+import type { TransactionOf } from '../client/adapters.js';
+import { expectCommit, preventCommit, statement } from '../client/run-statement.js';
+import { TRANSACTION_OPTIONS, type WatchedTransactionOptions, runTransaction, runWork } from '../client/transaction.js';
+import { PgPipeline } from '../driver/pg/pipeline.js';
+import { sqlStateOf } from '../foundation/database-errors.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
-import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
+import { completionOf } from '../handlers/completion.js';
+import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { noRows } from '../orm/adapter.js';
-import type { Queries, QueryFunction, TransactionOf, Values } from '../client/adapters.js';
-import { sqlStateOf } from '../foundation/database-errors.js';
 import type { HandlerLevel } from '../races/handler-level.js';
+import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
+import { noteInboxHandler, refuseSharedConsumer } from '../relay/shared-consumers.js';
+import { type Queries, type Values, noRows } from '../transaction/connection.js';
+import type { Statement } from '../transaction/dialects.js';
+import type { QueryFunction } from '../transaction/options.js';
+import { STANDBY_SETTINGS } from '../transaction/standby.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
-import { PgPipeline } from '../driver/pg/pipeline.js';
 import { withinPoolShare } from './pool-share.js';
-import { noteInboxHandler, refuseSharedConsumer } from '../relay/shared-consumers.js';
-import { STANDBY_SETTINGS } from '../transaction/standby.js';
 import {
-  type Statement,
   askingAccept,
   catalogAccept,
   checkingSource,
   inboxStatements,
+  isAccept,
   lateRowColumns,
 } from './statements.js';
-import { preventCommit, statement } from '../client/run-statement.js';
-import { type WatchedTransactionOptions, runTransaction, runWork } from '../client/transaction.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
-import { expectCommit } from '../transaction/watch.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
   /** The PostgreSQL schema that has the inbox; on SQLite its tables' prefix. installOutbox() creates one beside every outbox. */
@@ -88,11 +89,7 @@ const OPTIONS: OptionNames<InboxOptions> = {
   consumer: true,
   ordered: true,
   sharedConsumer: true,
-  isolationLevel: true,
-  timeoutMs: true,
-  maxWaitMs: true,
-  join: true,
-  onAfterCommitError: true,
+  ...TRANSACTION_OPTIONS,
 };
 const MEMBERS: OptionNames<InboxMessage> = {
   message_id: true,
@@ -245,7 +242,7 @@ export class Inbox<D extends object> {
       return await transactions.run(this.#db, this.#transaction, call, (level) => {
         // Reading the signal of a running delivery would discard its late result.
         if (delivery?.aborted) delivery.signal.throwIfAborted();
-        return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline() }));
+        return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline(isAccept) }));
       });
     } catch (error) {
       const wroteLast = last?.shortcut === 'writes last';
@@ -404,12 +401,10 @@ export class Inbox<D extends object> {
     const values = this.#checked(message);
     const source = (currentDelivery() as RunningDelivery | undefined)?.sourceOf?.(message.message_id);
     if (source === undefined) return [plain, values];
-    let checking = this.#checking.get(plain.postgres);
-    if (checking === undefined) {
-      const postgres = checkingSource(this.#schema, plain.postgres, values.length + 1);
-      this.#checking.set(plain.postgres, (checking = { ...plain, postgres, sqlite: `${plain.sqlite}, ? AS source` }));
-    }
-    return [checking, [...values, source]];
+    const checking = this.#checking.getOrInsertComputed(plain.postgres, () =>
+      checkingSource(this.#schema, plain, values.length),
+    );
+    return [checking, [...values, ...values.slice(0, 3), source]];
   }
 
   #checked(message: InboxMessage): Values {

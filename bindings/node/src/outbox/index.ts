@@ -1,8 +1,9 @@
 export type { Delivery } from '../handlers/delivery.js';
 export type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
-export { type AdaptedClient, type ClientAdapter, adaptClient } from '../orm/adapter.js';
+export { type AdaptedClient, type ClientAdapter, adaptClient } from '../client/adapt-client.js';
 export { allowSeparateCommit } from '../client/ambient.js';
-export type { QueryFunction, TransactionOf, TransactionOptions, TransactionRunner } from '../client/adapters.js';
+export type { TransactionOf } from '../client/adapters.js';
+export type { QueryFunction, TransactionOptions, TransactionRunner } from '../transaction/options.js';
 export { sqlStateOf } from '../foundation/database-errors.js';
 export type { Delay, DelayedEnqueued } from './delay.js';
 export { atomicHandler } from './handler-transaction.js';
@@ -10,5 +11,4 @@ export { Inbox, type InboxMessage, type InboxOptions, type InboxResult } from '.
 export { Message, type MessageClass, type MessageOptions, type MessageSchema, type TypedMessage } from './message.js';
 export { type CancelOptions, type Enqueued, Outbox, type OutboxMessage, type OutboxOptions } from './outbox.js';
 export type { EnqueuedEvent, OutboxEvent } from './publish.js';
-export { type WatchedTransactionOptions, transaction } from '../client/transaction.js';
-export { afterCommit } from '../transaction/watch.js';
+export { type WatchedTransactionOptions, afterCommit, transaction } from '../client/transaction.js';

@@ -1,10 +1,11 @@
 // A type of message, defined once. Its instances are ordinary OutboxMessages, which enqueue() and enqueueDelayed() take.
 import { isDeepStrictEqual } from 'node:util';
+import { majorOf } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
 import { snapshotPayload } from '../foundation/payload.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
-import { refuseUnknownOptions } from '../session/native.js';
 import type { OutboxMessage } from './outbox.js';
 
 type Issue = {
@@ -106,11 +107,6 @@ const VERSION = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/;
 
 /** @internal The types of all classes that this process has loaded. */
 export const definedTypes = new Set<string>();
-
-/** @internal */
-export function majorOf(version: string): string {
-  return version.split('.', 1)[0];
-}
 
 /** By type and major version: the name of the first class that was used for it. */
 const classNames = new Map<string, string>();

@@ -1,31 +1,24 @@
 import { randomUUID } from 'node:crypto';
-import type { EventBus } from '../bus/bus.js';
-import { currentDelivery } from '../handlers/delivery.js';
-import type { RunningDelivery } from '../handlers/dispatcher.js';
+import { connectionOf } from '../client/database.js';
+import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from '../client/run-statement.js';
 import { type PublishedPayloadOf, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
+import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
+import { currentDelivery } from '../handlers/delivery.js';
+import type { RunningDelivery } from '../handlers/dispatcher.js';
 import { type Relay, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { Session } from '../session/session.js';
-import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
-import {
-  type Connection,
-  type QueryFunction,
-  type Row,
-  SynchronousRefusal,
-  type Values,
-  connectionOf,
-} from '../client/adapters.js';
-import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
-import type { Call } from '../transaction/dialects.js';
-import type { MemoryOutbox } from '../testing/memory-outbox.js';
-import { type Members, Recorder, recordOf } from './recorded.js';
-import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
-import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
-import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from '../client/run-statement.js';
+import { type Connection, type Row, SynchronousRefusal, type Values } from '../transaction/connection.js';
+import type { Call, Statement } from '../transaction/dialects.js';
+import type { QueryFunction } from '../transaction/options.js';
 import { wakeAfterCommit } from '../transaction/watch.js';
+import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
+import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
+import { type Members, type Recorded, Recorder, recordOf } from './recorded.js';
+import { UUIDS, outboxStatements, withOtherTenants } from './statements.js';
 
 export interface OutboxOptions {
   /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */
@@ -80,6 +73,23 @@ export interface Enqueued {
 export interface CancelOptions {
   /** The tenant whose key it is. A request does not know a handler's tenant, so name it here and in enqueueDelayed(). */
   tenant_id?: string;
+}
+
+/** The part of an EventBus that an Outbox uses. */
+export interface OutboxHost {
+  /** See EventBus. */
+  startRelay(options: RelayOptions): Relay;
+  /** @internal */
+  readonly session: Session;
+  /** @internal */
+  readonly inTest: boolean;
+}
+
+/** @internal Takes the place of the database. Its methods return the rows of the statements in statements.ts. */
+export interface MessageStore {
+  enqueue(members: Members, delay: Values): Row;
+  cancel(tenant: string | null, key: string | null): Row;
+  committed(type: string): Recorded[];
 }
 
 const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true, busDestination: true };
@@ -168,8 +178,8 @@ export class Outbox {
   #record: ((values: Values, row: Row) => void) | undefined;
   /** @internal In a test, once a bus is attached. */
   recorder: Recorder | undefined;
-  /** @internal testOutbox()'s: it takes the database's place. */
-  memory: MemoryOutbox | undefined;
+  /** @internal testOutbox()'s. */
+  memory: MessageStore | undefined;
   /** @internal OutboxModule's: the time of a test's clock. */
   testNow: (() => Date | undefined) | undefined;
   /** @internal Returns the remedy for a type without a route. */
@@ -197,7 +207,7 @@ export class Outbox {
    *
    * OutboxModule and startRelay() call it for you.
    */
-  attach(bus: EventBus, options: Pick<RelayOptions, 'url' | 'busDestination'> = {}): this {
+  attach(bus: OutboxHost, options: Pick<RelayOptions, 'url' | 'busDestination'> = {}): this {
     refuseUnknownOptions('attach', options, { url: true, busDestination: true });
     if (!(bus?.session instanceof Session)) throw invalidArgument('attach takes an open bus');
     const location = { url: outboxUrl(bus.session, options), schema: this.#options.schema };
@@ -331,7 +341,7 @@ export class Outbox {
   }
 
   /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */
-  startRelay(bus: EventBus, options: Omit<RelayOptions, 'schema'>): Relay {
+  startRelay(bus: OutboxHost, options: Omit<RelayOptions, 'schema'>): Relay {
     const { schema } = this.#options;
     if (((options as RelayOptions)?.schema ?? schema) !== schema)
       throw invalidArgument(`an outbox's relay delivers the outbox ${schema}: remove its option schema`);
@@ -396,7 +406,7 @@ export class Outbox {
   }
 
   async #runInMemory(
-    memory: MemoryOutbox,
+    memory: MessageStore,
     type: string | undefined,
     valuesOf: (tx: object) => Values | Promise<Values>,
   ): Promise<Row> {

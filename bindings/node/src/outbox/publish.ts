@@ -1,13 +1,13 @@
 // Turns an event into an outbox message, and checks before the commit that the bus will get it and accept it.
 import { randomUUID } from 'node:crypto';
-import { currentDelivery } from '../handlers/delivery.js';
 import type { PublicarEventoDto } from '../foundation/dto.js';
 import { type ErrorDetails, TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
+import { now } from '../foundation/timers.js';
+import { currentDelivery } from '../handlers/delivery.js';
 import type { OutboxLocation } from '../relay/relay.js';
 import { type Route, storedRoutes, takes } from '../relay/routes.js';
 import type { Session } from '../session/session.js';
-import { now } from '../foundation/timers.js';
 import type { OutboxMessage } from './outbox.js';
 
 /** The members of publicar(). The outbox sets `aggregate_sequence`, and carries no `tracestate`. */

@@ -1,7 +1,7 @@
 // Keeps what an outbox enqueues in a test, for enqueued() of trilha/testing.
 import type { OutboxLocation } from '../relay/relay.js';
 import type { Session } from '../session/session.js';
-import type { Row } from '../client/adapters.js';
+import type { Row } from '../transaction/connection.js';
 import type { OutboxMessage } from './outbox.js';
 
 /** What enqueued() adds to a message. */

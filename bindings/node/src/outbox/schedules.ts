@@ -1,13 +1,13 @@
 // Recurring messages. This file computes times and makes messages; the rules are in the library's outbox/recurring.h.
 import { types } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { pause } from '../foundation/timers.js';
-import type { Outbox, OutboxMessage } from './outbox.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import type { DeclaredSchedule } from '../relay/declaration.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import type { RunningWorker } from '../session/worker.js';
 import { CronTimes } from './cron.js';
-import type { DeclaredSchedule } from '../relay/declaration.js';
+import type { Outbox, OutboxMessage } from './outbox.js';
 
 /** Enqueues one message at each time of a cron expression, however many replicas run. */
 export interface Schedule {

@@ -2,31 +2,11 @@
 // a query function may replace placeholders by position. Results are text, in columns of one word, which no plugin renames.
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
-import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { invalidArgument } from '../foundation/errors.js';
 import { catalogColumns } from '../races/catalog.js';
-import type { Queries, Row, Values } from '../client/adapters.js';
+import type { Statement } from '../transaction/dialects.js';
 import { endsWithMark } from '../transaction/sql-text.js';
 import { STANDBY_SETTINGS, type StandbyFunction } from '../transaction/standby.js';
-
-/** @internal */
-export interface Statement {
-  /** A SELECT without WHERE that returns one row. */
-  postgres: string;
-  /** Absent if it writes nothing. */
-  standby?: StandbyFunction;
-  /** Returns at most one row. Absent: only PostgreSQL can do it. */
-  sqlite?: string;
-  /** Runs after `sqlite`. */
-  sqliteCleanup?: string;
-  /** Completes the row with a further query, before the transaction's next statement of Trilha. */
-  complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
-  /** An error for a row aborts the transaction. */
-  refusalOf?(row: Row): TrilhaError | undefined;
-  /** Returns the error that the caller gets for a failure. */
-  explain?(error: TrilhaError, values: Values): TrilhaError;
-  /** Set once a query function has turned out to run on SQLite. */
-  seenOnSqlite?: boolean;
-}
 
 /** @internal */
 export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
@@ -90,9 +70,19 @@ export function catalogAccept(schema: string, accept: Statement): Statement {
   return { ...accept, postgres: `${ACCEPT}${columns}, ${accept.postgres.slice(ACCEPT.length)}` };
 }
 
-/** @internal Makes an accept or a take fail if a failover has lost its message. Its value number `at` is the source. */
-export const checkingSource = (schema: string, sql: string, at: number): string =>
-  sql.replace('$3::text::uuid', (id) => `"${schema}".inbox_check_source($1::text, $2::text, ${id}, $${at}::text)`);
+/**
+ * @internal Makes an accept or a take with `count` values fail if a failover has lost its message. Four more values follow:
+ * the tenant, the consumer and the id again, and the source. Inside the last argument, the check precedes the call.
+ */
+export function checkingSource(schema: string, plain: Statement, count: number): Statement {
+  const [tenant, consumer, id, source] = [1, 2, 3, 4].map((offset) => `$${count + offset}::text`);
+  const check = `"${schema}".inbox_check_source(${tenant}, ${consumer}, ${id}::uuid, ${source})`;
+  return {
+    ...plain,
+    postgres: plain.postgres.replace(`$${count}::text`, (last) => `(${last} || pg_catalog.left(${check}::text, 0))`),
+    sqlite: `${plain.sqlite}, coalesce(?, ?, ?, ?) AS unused`,
+  };
+}
 
 /**
  * @internal The accept that also asks which of some other messages the inbox lacks. Its values are the tenants, the

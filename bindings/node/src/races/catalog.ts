@@ -1,6 +1,6 @@
 // What a handler that names no isolation level must know of its database: the statements that lock, and the default level.
 import { now } from '../foundation/timers.js';
-import type { Row } from '../client/adapters.js';
+import type { Row } from '../transaction/connection.js';
 import { remembering } from '../transaction/sql-text.js';
 
 /** A migration may change a routine or a trigger while the application runs. */

@@ -1,9 +1,10 @@
 // Repeats a handler's transaction that lost a race. The database has rolled it back, so that uses no attempt.
-import type { Delivery } from '../handlers/delivery.js';
-import { DeliveryError } from '../handlers/delivery-error.js';
-import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { now, within } from '../foundation/timers.js';
 import { isProvenRace, sqlStateOf } from '../foundation/database-errors.js';
+import { ignore } from '../foundation/errors.js';
+import { now, within } from '../foundation/timers.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import type { Delivery } from '../handlers/delivery.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
 
 /** A serialization failure, and a deadlock. */
 const LOST_RACE = ['40001', '40P01'];
@@ -20,7 +21,6 @@ const REPEATS_MAX = 50;
 const REPEAT_MS_MAX = 5000;
 const YIELD_MS_MAX = 1000;
 
-const ignore = (): void => undefined;
 /** Reading the signal of a running delivery would discard its late result. */
 const isOver = (delivery: Delivery | undefined): boolean => (delivery as RunningDelivery | undefined)?.aborted === true;
 

@@ -3,14 +3,14 @@
 // A handler that names no level runs at REPEATABLE READ, where the server refuses a lost update. Its snapshot would hide
 // what the last holder of a lock has written, so such a handler must not lock. The statements' text never changes a
 // level or a statement: it can only refuse the handler.
+import { isProvenRace, sqlStateOf } from '../foundation/database-errors.js';
 import { TrilhaError } from '../foundation/errors.js';
 import { setImmediate } from '../foundation/timers.js';
-import { Catalog } from './catalog.js';
-import type { Queries, Row } from '../client/adapters.js';
-import { isProvenRace, sqlStateOf } from '../foundation/database-errors.js';
+import type { Queries, Row } from '../transaction/connection.js';
 import type { Channel } from '../transaction/savepoints.js';
-import type { Scope } from '../transaction/scope.js';
+import type { IsolationRule, Scope, Sender } from '../transaction/scope.js';
 import { controlsIn, isStricter, onlyReads } from '../transaction/sql-text.js';
+import { Catalog } from './catalog.js';
 
 const SNAPSHOT = 'repeatable read';
 const ENQUEUE = '.outbox_enqueue(';
@@ -20,12 +20,6 @@ const NEW_KEY_REPEATS_MAX = 2;
 /** @internal */
 export const READ_COMMITTED_ADVICE =
   "isolationLevel: 'read committed', and lock each row that it reads and then updates";
-
-/**
- * @internal 'application': the work sent it, through `tx` or joined. 'trilha': an enqueue, the inbox, a savepoint or a
- * check of the commit. 'client': the ORM's or driver's code around the work, such as BEGIN, a hook and COMMIT.
- */
-export type Sender = 'application' | 'trilha' | 'client';
 
 /** Sends the inbox's statement again, in the transaction that replaces its own. False: the message is no longer new. */
 type Accept = (query: Queries['query']) => Promise<boolean>;
@@ -68,7 +62,7 @@ function duplicateIn(result: unknown): string | null | undefined {
 }
 
 /** @internal One call's transaction. */
-export class HandlerLevel {
+export class HandlerLevel implements IsolationRule {
   /** Both are absent until BEGIN has passed send(), and for good on a client whose statements do not. */
   #scope: Scope | undefined;
   #catalog: Catalog | undefined;
@@ -147,19 +141,16 @@ export class HandlerLevel {
     }
   }
 
-  /** The handler runs this statement on another connection of its pool. */
   noteSeparate(text: string): void {
     this.#missesSeparateWork ||= this.#isUsed && !onlyReads(text) && !onlyControls(text);
   }
 
-  /** Throws if a nested transaction of a handler that names no level asks for another one. */
   refuseOther(wanted: string): void {
     if (this.#named !== undefined || wanted === SNAPSHOT || wanted === this.#replacedLevel) return;
     const advice = isStricter(wanted, SNAPSHOT) ? `isolationLevel: '${wanted}'` : READ_COMMITTED_ADVICE;
     throw this.#refuse(`has a nested transaction that is ${wanted}`, advice);
   }
 
-  /** Throws unless the application may send this statement now. */
   admit(text: string): void {
     this.#isUsed = true;
     if (this.#early !== undefined) return void this.#early.push(text);
@@ -181,7 +172,6 @@ export class HandlerLevel {
       );
   }
 
-  /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
   async send<T>(
     text: string,
     sender: Sender,

@@ -1,11 +1,12 @@
 // Lists and retries the outbox messages that have used up their attempts.
-import type { Audited } from '../bus/bus.js';
+import type { Audited } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, completeAdvice, refuseUnknownOptions } from '../session/native.js';
-import { refuseIgnoredValues } from '../session/option-values.js';
-import { outboxUrl } from './relay.js';
-import type { KnownOutbox, Session } from '../session/session.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { completeAdvice } from '../session/native.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
+import type { KnownOutbox, Session } from '../session/session.js';
+import { outboxUrl } from './relay.js';
 
 /** Needed only if this bus knows several outboxes, or none. */
 export interface WhichOutbox {

@@ -1,5 +1,10 @@
 // An outbox's metrics and repairs. The library checks the arguments, and refuses an unknown one by name.
-import type { Audited } from '../bus/bus.js';
+import type { Audited, Payload } from '../foundation/dto.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
+import { snapshotPayload } from '../foundation/payload.js';
+import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import type { Session } from '../session/session.js';
 import {
   RETRY_OPTIONS,
   type RetryDeadMessageOptions,
@@ -8,9 +13,6 @@ import {
   retryDeadMessage,
   withAdvice,
 } from './dead-messages.js';
-import type { Payload } from '../foundation/dto.js';
-import { invalidArgument } from '../foundation/errors.js';
-import { refuseUnknownOptions } from '../session/native.js';
 import type {
   CorrectedMessage,
   MessageAttempt,
@@ -25,10 +27,7 @@ import type {
   ResentMessages,
   RevealedErrors,
 } from './outbox-records.js';
-import { snapshotPayload } from '../foundation/payload.js';
 import { type RetentionPeriods, daysToMs, retentionArgument } from './retention.js';
-import type { Session } from '../session/session.js';
-import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 
 /** A lane, a dead message and an envelope all have these. */
 export interface MessageAtDestination {

@@ -1,8 +1,8 @@
 // The outboxes that a mounted console shows.
 import { invalidArgument } from '../foundation/errors.js';
-import { refuseUnknownOptions } from '../session/native.js';
-import { type RetentionOptions, daysToMs } from './retention.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
 import type { Session } from '../session/session.js';
+import { type RetentionOptions, daysToMs } from './retention.js';
 
 export interface ConsoleOutbox {
   /** Default: the bus's store. On PostgreSQL its login needs the duty reader, and operator for repairs. */

@@ -1,10 +1,10 @@
 // The time limits of a relay's handlers.
+import { majorOf } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { checkMilliseconds } from '../session/options.js';
-import { majorOf } from '../outbox/message.js';
+import { checkMilliseconds } from '../foundation/options.js';
+import type { Session } from '../session/session.js';
 import type { OutboxEnvelope, OutboxHandler, RelayOptions } from './relay.js';
 import { takes } from './routes.js';
-import type { Session } from '../session/session.js';
 
 const TIMEOUT_MS = 30_000;
 /** By which C wants a lease to outlive a send. */

@@ -1,19 +1,20 @@
 // The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
-import { noteOutbox } from './outboxes.js';
-import type { Delivery } from '../handlers/delivery.js';
 import { type Payload, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
+import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import type { Delivery } from '../handlers/delivery.js';
+import { toJobJson } from '../session/native.js';
 import { refuseIgnoredValues } from '../session/option-values.js';
+import type { Session } from '../session/session.js';
+import { RunningWorker, type Worker } from '../session/worker.js';
 import { declareHandlers } from './declaration.js';
+import type { OutboxLane } from './outbox-records.js';
+import { noteOutbox } from './outboxes.js';
 import { inFlightArguments, relayLimits, typeHandlerOf } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
-import { refuseSharedConsumers } from './shared-consumers.js';
 import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
-import type { Session } from '../session/session.js';
-import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
-import { RunningWorker, type Worker } from '../session/worker.js';
-import type { OutboxLane } from './outbox-records.js';
+import { refuseSharedConsumers } from './shared-consumers.js';
 
 /** One outbox message on its way to one destination. */
 export interface OutboxEnvelope<P = Payload> {

@@ -1,6 +1,6 @@
 // How long an outbox and its inbox keep their rows.
 import { invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 
 /** What has no period is kept for ever. */
 export interface RetentionPeriods {

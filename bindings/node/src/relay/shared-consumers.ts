@@ -1,10 +1,10 @@
 // Refuses two destinations of an outbox, or two colonies of a log, that record their messages under one consumer name.
 // Whichever gets a message second would take it for a duplicate.
+import { unlessItThrows } from '../client/ambient.js';
+import { behindRunner, rootOf } from '../client/database.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { currentDelivery } from '../handlers/delivery.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { rootOf } from '../client/ambient.js';
-import { isRunner } from '../client/adapters.js';
 
 /** By client, and then by source, schema and consumer: the first destination or colony. */
 const firstUsers = new WeakMap<object, Map<string, string>>();
@@ -12,13 +12,7 @@ const inboxes = new WeakMap<object, { client: object; schema: string; consumer: 
 const UNKNOWN_CLIENT = {};
 
 /** An inbox that is used only through accept() needs no client. */
-function clientOf(db: object): object {
-  try {
-    return rootOf(isRunner(db) ? db.tx : db) as object;
-  } catch {
-    return UNKNOWN_CLIENT;
-  }
-}
+const clientOf = (db: object): object => unlessItThrows(() => rootOf(behindRunner(db))) ?? UNKNOWN_CLIENT;
 
 /** @internal */
 export function sharedConsumerError(names: string[], consumer: string): TrilhaError {
@@ -51,11 +45,8 @@ export function refuseSharedConsumers(handlers: [string, object][]): void {
 export function refuseSharedConsumer(db: object, schema: string, consumer: string, messageId: string): void {
   const delivery = currentDelivery() as RunningDelivery | undefined;
   if (delivery?.event_id !== messageId) return;
-  const client = clientOf(db);
-  const users = firstUsers.get(client) ?? new Map<string, string>();
-  const key = `${delivery.outboxKey}\0${schema}\0${consumer}`;
+  const users = firstUsers.getOrInsertComputed(clientOf(db), () => new Map());
   const name = delivery.declaredName;
-  const first = users.get(key) ?? name;
-  firstUsers.set(client, users.set(key, first));
+  const first = users.getOrInsert(`${delivery.outboxKey}\0${schema}\0${consumer}`, name);
   if (first !== name) throw sharedConsumerError([first, name], consumer);
 }

@@ -156,17 +156,6 @@ export function toJobJson(given: object): string {
   return JSON.stringify({ ...values, retention, erasures });
 }
 
-/** The names of an options type. The compiler demands every one. */
-export type OptionNames<T> = Record<keyof T, true>;
-
-export function refuseUnknownOptions(call: string, options: unknown, known: object): void {
-  if (typeof options !== 'object' || options === null) throw invalidArgument(`${call} takes an object of options`);
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(known, name));
-  if (unknown !== undefined) {
-    throw invalidArgument(`${call} has no option '${unknown}'; it has ${Object.keys(known).join(', ')}`);
-  }
-}
-
 function loadError(cause: unknown): TrilhaError {
   const reason = (cause as Error).message.replaceAll('\r\n', ' ');
   const [, library] = /\b(lib[\w-]+\.so[\d.]*): cannot open shared object/.exec(reason) ?? [];

@@ -1,27 +1,15 @@
 // The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
-import type { AroundDelivery, HandlerErrorHook } from '../handlers/delivery.js';
+import { type Diagnostic, LOG_LEVELS, type LogLevel } from '../foundation/diagnostics.js';
 import type { TypeVersion } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
-import { type OptionNames, refuseUnknownOptions, toJobJson } from './native.js';
-import { refuseIgnoredValues } from './option-values.js';
+import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
 import { hasTracer } from '../foundation/tracing.js';
+import type { AroundDelivery, HandlerErrorHook } from '../handlers/delivery.js';
+import { type KafkaSettings, kafkaSettings } from './kafka-settings.js';
+import { toJobJson } from './native.js';
+import { refuseIgnoredValues } from './option-values.js';
 import type { PasswordProvider } from './password.js';
 import { type PgConfig, connectionStringOf, isPgConfig } from './pg-config.js';
-
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
-
-/** One log record. It never contains a value of a payload. */
-export interface Diagnostic {
-  /** The record's severity. */
-  level: LogLevel;
-  /** A stable name, such as 'event.handler_failed'. */
-  name: string;
-  /** A sentence for people. Match on `name`, not on this text. */
-  message: string;
-  /** Details by name, such as `destination` and `message_id`, or for an event `colonia` and `event_id`. */
-  fields: Record<string, string | null>;
-}
 
 /** A folder or file of type versions (JSON or YAML), or a list of folders, files and type versions. */
 export type TypeSource = string | URL | readonly (string | URL | TypeVersion)[];
@@ -182,15 +170,6 @@ export const BUS_OPTIONS: OptionNames<BusOptions> = {
 /** @internal */
 export const DEFAULT_STORE = 'sqlite:trilha.db';
 
-/** @internal In the order of trilha_level. */
-export const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'];
-
-/** @internal */
-export function checkMilliseconds(name: string, value: number): number {
-  if (Number.isInteger(value) && value >= 0 && value < 2 ** 31) return value;
-  throw invalidArgument(`${name} must be an integer from 0 to ${2 ** 31 - 1}`);
-}
-
 /** @internal */
 export type OpenOptions = BusOptions & { store?: string };
 
@@ -268,12 +247,4 @@ export function openArguments(options: BusOptions): object {
     onHandlerError: undefined,
     level,
   };
-}
-
-/** @internal One line: the message, then the name and the fields. A stack follows on lines of its own. */
-export function formatDiagnostic({ name, message, fields: { stack, ...fields } }: Diagnostic): string {
-  const pairs = Object.entries(fields).map(
-    ([key, value]) => ` ${key}=${value !== null && /^[\w.:@/-]+$/.test(value) ? value : JSON.stringify(value)}`,
-  );
-  return `${message} [${name}${pairs.join('')}]${stack ? `\n${stack}` : ''}`;
 }

@@ -1,8 +1,9 @@
 // One open store in the addon: routes what C reports to promises, handlers and the logger.
 import { AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
-import { type AroundDelivery, deliveries } from '../handlers/delivery.js';
-import { type Acknowledger, Dispatcher } from '../handlers/dispatcher.js';
+import { inAmbientTransaction } from '../client/ambient.js';
+import { refusePublishInTransaction } from '../client/separate-publish.js';
+import { type Diagnostic, LOG_LEVELS, formatDiagnostic } from '../foundation/diagnostics.js';
 import {
   type EventoConsultado,
   type Payload,
@@ -11,12 +12,22 @@ import {
   withToJson,
 } from '../foundation/dto.js';
 import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.js';
-import { type CrashWatch, watchForCrash } from './exit-watch.js';
+import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
+import { copyJson, snapshotPayload } from '../foundation/payload.js';
+import { PendingTable } from '../foundation/pending.js';
+import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
+import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
+import { type AroundDelivery, deliveries } from '../handlers/delivery.js';
+import { type Acknowledger, Dispatcher } from '../handlers/dispatcher.js';
 import { FailureReporter } from '../handlers/failure-reporter.js';
+import { RecentFailures } from '../handlers/recent-failures.js';
+import { type HandlerFailure, RunningDelivery, type Subject } from '../handlers/running-delivery.js';
+import { inTransaction } from '../transaction/scope.js';
 import { EventCounts } from './event-counts.js';
-import type { HostFault } from './host-faults.js';
+import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { Jobs } from './jobs.js';
-import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
+import { type KafkaSettings, kafkaSettings } from './kafka-settings.js';
 import {
   type Addon,
   type Arguments,
@@ -25,42 +36,25 @@ import {
   ItemKind,
   type ItemSink,
   MessageKind,
-  type OptionNames,
   check,
-  loadAddon,
-  toArguments,
   completeAdvice,
+  loadAddon,
   parseError,
-  refuseUnknownOptions,
+  toArguments,
 } from './native.js';
 import {
   type BusOptions,
   DEFAULT_STORE,
   type OpenOptions,
-  type Diagnostic,
-  LOG_LEVELS,
   TEST_SETTINGS,
   type TestSettings,
-  checkMilliseconds,
-  formatDiagnostic,
   erasureArguments,
   openArguments,
   withConnectionString,
 } from './options.js';
-import { inAmbientTransaction } from '../client/ambient.js';
-import { inTransaction } from '../transaction/scope.js';
-import { refusePublishInTransaction } from '../client/separate-publish.js';
 import { passwordOf } from './password.js';
-import { copyJson, snapshotPayload } from '../foundation/payload.js';
-import { PendingTable } from '../foundation/pending.js';
-import { warnOfMissingRoute } from '../relay/routes.js';
-import { RecentFailures } from '../handlers/recent-failures.js';
-import { type HandlerFailure, RunningDelivery, type Subject } from '../handlers/running-delivery.js';
-import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { closeOnStopSignal } from './stop-signals.js';
 import { holdTemporaryStore } from './temporary-stores.js';
-import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
-import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
 import { typeArguments } from './type-files.js';
 
 const HANDLER_TIMEOUT_MS = 30_000;
@@ -104,6 +98,17 @@ export interface Receiver {
 export interface KnownOutbox {
   url: string;
   schema: string | undefined;
+}
+
+/**
+ * A fault in how the application uses Trilha that cannot be refused. It goes to the log once, and stays in health().
+ * The message has no host name, path or data, because health endpoints are often public.
+ */
+export interface HostFault {
+  /** 'error': a guarantee is broken. 'warn': a protection is missing. */
+  level: 'warn' | 'error';
+  name: string;
+  message: string;
 }
 
 interface LaterPublishes {
@@ -176,6 +181,8 @@ export class Session implements Acknowledger {
   readonly aroundDelivery: AroundDelivery | undefined;
   /** @internal */
   readonly test: TestSettings;
+  /** @internal Gets the library's warning of a handler without a route. */
+  onRouteMissing: ((schema: string | undefined, destination: string) => void) | undefined;
   readonly #outboxes = new Map<string, KnownOutbox>();
   readonly #warned = new Set<string>();
   readonly #releaseStore: (() => void) | undefined;
@@ -403,8 +410,8 @@ export class Session implements Acknowledger {
 
   /** OutboxModule checks the routes too, and each missing one is logged once. */
   #logFromLibrary(diagnostic: Diagnostic): void {
-    if (diagnostic.name !== 'relay.route_missing') return this.log(diagnostic);
-    warnOfMissingRoute(this, diagnostic.fields.schema ?? undefined, String(diagnostic.fields.destination));
+    if (diagnostic.name !== 'relay.route_missing' || !this.onRouteMissing) return this.log(diagnostic);
+    this.onRouteMissing(diagnostic.fields.schema ?? undefined, String(diagnostic.fields.destination));
   }
 
   /** Logs after the diagnostics that C queues in this turn of the event loop, which come in the next. */

@@ -1,9 +1,10 @@
 // Takes the place of the database under the Outbox of testOutbox(). It delivers nothing.
 import { randomUUID } from 'node:crypto';
-import type { Row } from '../client/adapters.js';
-import { currentMockTransaction } from './mock-transaction.js';
+import type { MessageStore } from '../outbox/outbox.js';
 import { type Members, type Recorded, recordOf } from '../outbox/recorded.js';
+import type { Row } from '../transaction/connection.js';
 import { openScope } from '../transaction/scope.js';
+import { currentMockTransaction } from './mock-transaction.js';
 
 interface Transaction {
   readonly state: string;
@@ -26,8 +27,8 @@ const hasCommitted = ({ state, outer }: Transaction): boolean =>
   state === 'committed' && (!outer || hasCommitted(outer));
 const exists = ({ addedIn, removedIn }: Entry): boolean => !hasFailed(addedIn) && (!removedIn || hasFailed(removedIn));
 
-/** @internal Its methods return the rows of the statements in statements.ts. */
-export class MemoryOutbox {
+/** @internal */
+export class MemoryOutbox implements MessageStore {
   readonly #entries: Entry[] = [];
 
   enqueue(members: Members, [dueAt, delayMs, key]: (string | null | undefined)[]): Row {

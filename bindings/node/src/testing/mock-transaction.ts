@@ -1,6 +1,7 @@
 // Lets transaction() and afterCommit() work on a mock of a client. Only testOutbox() turns that on.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { checkBegin } from '../client/adapters.js';
+import { checkBegin } from '../client/begin.js';
+import { mocks } from '../client/transaction.js';
 
 type Method = ((work: (tx: object) => unknown) => unknown) & { _isMockFunction?: boolean };
 type Client = Partial<Record<(typeof BEGIN_METHODS)[number], Method>> & { manager?: object; tx?: object };
@@ -14,16 +15,22 @@ export interface MockTransaction {
   callbacks: (() => unknown)[];
 }
 
-let transactions: AsyncLocalStorage<MockTransaction> | undefined;
+const transactions = new AsyncLocalStorage<MockTransaction>();
 
 /** @internal */
 export function acceptMocks(): void {
-  transactions ??= new AsyncLocalStorage();
+  mocks.transaction = (db, work) => (isMockClient(db) ? runMockTransaction(db, work) : undefined);
+  mocks.callbacks = () => openMockTransaction()?.callbacks;
 }
 
 /** @internal */
 export function currentMockTransaction(): MockTransaction | undefined {
-  return transactions?.getStore();
+  return transactions.getStore();
+}
+
+function openMockTransaction(): MockTransaction | undefined {
+  const around = transactions.getStore();
+  return around?.state === 'open' ? around : undefined;
 }
 
 /** @internal Whether the method that begins its transactions is a mock of Jest or Vitest. */
@@ -31,9 +38,9 @@ export function hasMockMethod(db: object): boolean {
   return BEGIN_METHODS.some((name) => (db as Client | undefined)?.[name]?._isMockFunction === true);
 }
 
-/** @internal A mock is what transaction() would refuse, or a client whose method is a mock of Jest or Vitest. */
-export function isMockClient(db: unknown): boolean {
-  if (transactions === undefined || Object(db) !== db) return false;
+/** A mock is what transaction() would refuse, or a client whose method is a mock of Jest or Vitest. */
+function isMockClient(db: unknown): boolean {
+  if (Object(db) !== db) return false;
   if (hasMockMethod(db as object)) return true;
   try {
     checkBegin(db as object, {});
@@ -52,14 +59,12 @@ async function callThrough<R>(db: Client, work: (tx: object) => R | PromiseLike<
   return await (result ?? call());
 }
 
-/** @internal */
-export async function runMockTransaction<R>(db: object, work: (tx: never) => R | PromiseLike<R>): Promise<R> {
-  const around = currentMockTransaction();
-  const outer = around?.state === 'open' ? around : undefined;
+async function runMockTransaction<R>(db: object, work: (tx: never) => R | PromiseLike<R>): Promise<R> {
+  const outer = openMockTransaction();
   const own: MockTransaction = { state: 'open', outer, callbacks: [] };
   let result: R;
   try {
-    result = await transactions!.run(own, () => callThrough(db, work as (tx: object) => R));
+    result = await transactions.run(own, () => callThrough(db, work as (tx: object) => R));
   } catch (error) {
     own.state = 'failed';
     throw error;

@@ -41,8 +41,7 @@ export function unlessDeadlocked<C extends { release?(): void }>(
 ): Promise<C> {
   const holder = scopeLeftOn(pool);
   if (holder === undefined || !size) return connect();
-  const queue: Queue = queues.get(pool) ?? { waiters: new Set() };
-  queues.set(pool, queue);
+  const queue = queues.getOrInsertComputed(pool, () => ({ waiters: new Set() }));
   return new Promise((resolve, reject) => {
     const leave = (): boolean => {
       const waited = queue.waiters.delete(waiter);

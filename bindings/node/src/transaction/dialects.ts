@@ -1,17 +1,29 @@
 // How a statement runs in an open transaction of each database, and how that transaction remembers its failures and
 // its afterCommit() callbacks. Both are kept in the database, so that ROLLBACK TO undoes them, whoever made the savepoint.
-import { TrilhaError } from '../foundation/errors.js';
-import {
-  type Connection,
-  type Queries,
-  type Row,
-  type Values,
-  notInTransaction,
-  refuseIfUnlikePg,
-} from '../client/adapters.js';
 import { abortedError, databaseError, sqliteErrorOf } from '../foundation/database-errors.js';
-import type { StandbyWait } from './standby.js';
-import type { Statement } from '../outbox/statements.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { type Connection, type Queries, type Row, type Values, notInTransaction } from './connection.js';
+import type { StandbyFunction, StandbyWait } from './standby.js';
+
+/** @internal */
+export interface Statement {
+  /** A SELECT without WHERE that returns one row. */
+  postgres: string;
+  /** Absent if it writes nothing. */
+  standby?: StandbyFunction;
+  /** Returns at most one row. Absent: only PostgreSQL can do it. */
+  sqlite?: string;
+  /** Runs after `sqlite`. */
+  sqliteCleanup?: string;
+  /** Completes the row with a further query, before the transaction's next statement of Trilha. */
+  complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
+  /** An error for a row aborts the transaction. */
+  refusalOf?(row: Row): TrilhaError | undefined;
+  /** Returns the error that the caller gets for a failure. */
+  explain?(error: TrilhaError, values: Values): TrilhaError;
+  /** Set once a query function has turned out to run on SQLite. */
+  seenOnSqlite?: boolean;
+}
 
 /** @internal With a `refusal`, the values are NULLs and the transaction must fail. */
 export interface Call {
@@ -171,12 +183,12 @@ export async function inDialect<R>(
   try {
     return await step(DIALECTS[connection.dialect]);
   } catch (error) {
-    // An ORM wraps the refusals of a joined connection.
-    const { driverError, cause } = Object(error) as { driverError?: unknown; cause?: unknown };
-    const own = [error, driverError, cause].find((each) => each instanceof TrilhaError);
-    if (own !== undefined) throw own;
-    const failure = databaseError(what, error);
-    refuseIfUnlikePg(connection.library, failure);
-    throw failure;
+    throw trilhaErrorOf(what, error);
   }
+}
+
+/** @internal An ORM wraps the refusals of a joined connection. */
+export function trilhaErrorOf(what: string, error: unknown): TrilhaError {
+  const { driverError, cause } = Object(error) as { driverError?: unknown; cause?: unknown };
+  return [error, driverError, cause].find((each) => each instanceof TrilhaError) ?? databaseError(what, error);
 }

@@ -1,10 +1,9 @@
 // What the application's client takes for a connection of its own, while it shares that of the open transaction.
+import { ignore } from '../foundation/errors.js';
 import { requireLevel } from './isolation.js';
 import { Part, type Savepoints } from './savepoints.js';
 import { type Scope, endedError, findFrame } from './scope.js';
 import { type Control, isOwn, onlyReads } from './sql-text.js';
-
-const ignore = (): void => undefined;
 
 /** @internal The nested calls of transaction() around the running code. */
 export function partsAround(scope: Scope): readonly Part[] {

@@ -1,13 +1,12 @@
 // Runs a transaction() or an ORM's own transaction that is called inside another, as a savepoint.
-import { TrilhaError } from '../foundation/errors.js';
+import { TrilhaError, ignore } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { partsAround } from './guest.js';
 import { Part } from './savepoints.js';
-import { type Scope, enter } from './scope.js';
+import { type Scope, enter, workingScope } from './scope.js';
 
 /** How long one holds up the next. It may be waiting for that one. */
 const TURN_MS_MAX = 2000;
-const ignore = (): void => undefined;
 
 /** By enclosing part or scope: settles when its newest nested transaction has had its turn. */
 const turns = new WeakMap<object, Promise<unknown>>();
@@ -48,4 +47,11 @@ export function inSavepoint<R>(
     }
   };
   return scope.track(inTurn(outer.at(-1) ?? scope, run));
+}
+
+/** @internal Gives the callback of an ORM's own transaction a context, so that what it runs on the client is undone with its savepoint. */
+export function aroundOwnTransaction(root: object, begin: () => unknown): unknown {
+  const scope = workingScope(root);
+  if (scope?.savepoints === undefined || scope.savepoints.channel.synchronous) return begin();
+  return inSavepoint(scope, async () => await begin(), { ofOrm: true });
 }

@@ -3,14 +3,13 @@
 // Statements run one at a time. A part gets its savepoint with its first statement, and that savepoint is released with
 // the next one that is made, so a part costs one round trip. Parts may run in parallel, but savepoints are a stack: if
 // undoing one would also undo another part's write, the whole transaction fails instead.
-import { TrilhaError } from '../foundation/errors.js';
-import type { Row, Values } from '../client/adapters.js';
 import { abortedError } from '../foundation/database-errors.js';
+import { TrilhaError, ignore } from '../foundation/errors.js';
+import type { Row, Values } from './connection.js';
 import { LocalSettings, type Settings } from './local-settings.js';
 import { type Scope, endedError } from './scope.js';
 import { type Control, controlsIn, isOwn, localSettingsIn, onlyReads } from './sql-text.js';
 
-const ignore = (): void => undefined;
 let marksMade = 0;
 
 /** @internal A nested transaction(), a joined transaction of the ORM, or a joined write outside those. */

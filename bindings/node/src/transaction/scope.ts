@@ -1,23 +1,45 @@
 // Which transactions are around the running code. They are kept in the asynchronous context, across awaits and timers.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type Delivery, currentDelivery } from '../handlers/delivery.js';
-import { TrilhaError } from '../foundation/errors.js';
+import { TrilhaError, ignore } from '../foundation/errors.js';
 import { now, setImmediate, within } from '../foundation/timers.js';
-import type { HandlerLevel } from '../races/handler-level.js';
-import type { PgPipeline } from '../driver/pg/pipeline.js';
-import type { Part, Savepoints } from './savepoints.js';
+import { type Delivery, currentDelivery } from '../handlers/delivery.js';
+import type { Channel, Part, Savepoints } from './savepoints.js';
+import type { Watch } from './watch.js';
 
 /** A timer or socket keeps the context of its creator for ever, so the refusals after a rollback must end. */
 const REFUSE_MS = 60_000;
 /** A failure may have left a joined transaction open, or a loop running. */
 const ROLLBACK_WAIT_MS = 1000;
-const ignore = (): void => undefined;
 
 /** @internal */
 export function endedError(): TrilhaError {
   const message =
     'this statement belongs to a transaction that has ended: await all work of a transaction inside it, or put independent work in allowSeparateCommit()';
   return new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message });
+}
+
+/**
+ * @internal 'application': the work sent it, through `tx` or joined. 'trilha': an enqueue, the inbox, a savepoint or a
+ * check of the commit. 'client': the ORM's or driver's code around the work, such as BEGIN, a hook and COMMIT.
+ */
+export type Sender = 'application' | 'trilha' | 'client';
+
+/** @internal Sees the statements of a handler's transaction, and may refuse them. HandlerLevel implements it. */
+export interface IsolationRule {
+  /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
+  send<T>(
+    text: string,
+    sender: Sender,
+    send: (otherText?: string) => Promise<T>,
+    scope: Scope,
+    channel: Channel,
+  ): Promise<T>;
+  /** Throws unless the application may send this statement now. */
+  admit(text: string): void;
+  /** The handler runs this statement on another connection of its pool. */
+  noteSeparate(text: string): void;
+  /** Throws if a nested transaction of a handler that names no level asks for another one. */
+  refuseOther(wanted: string): void;
 }
 
 /** @internal One call of transaction() that is not nested in another on its client. */
@@ -30,8 +52,6 @@ export class Scope {
   doom: Error | undefined;
   /** The library's object for the transaction, once it has begun. */
   tx!: object;
-  /** Somebody else began the transaction, and may end it while the work runs. */
-  adopted = false;
   /** The work has tried to commit. This error takes the place of those that follow from its refusal. */
   refusal: Error | undefined;
   /** On SQLite: the client has no synchronous calls, so other requests can wait for a turn of the event loop. */
@@ -39,9 +59,9 @@ export class Scope {
   /** Absent if the client's other statements cannot join. */
   savepoints: Savepoints | undefined;
   /** Only in a handler's transaction that may have a snapshot. */
-  level: HandlerLevel | undefined;
-  /** Only in an inbox's transaction. */
-  pipeline: PgPipeline | undefined;
+  level: IsolationRule | undefined;
+  /** Absent if somebody else began the transaction. */
+  watch: Watch | undefined;
   /** After the work, a turn of the event loop in which an ORM's call that was not awaited reaches the pool. */
   lastTurn: Promise<void> | undefined;
   /** The client, and the objects below it through which its statements pass. */
@@ -59,6 +79,11 @@ export class Scope {
   ) {
     this.owners.add(root);
     this.ended = new Promise((resolve) => this.atEnd(resolve));
+  }
+
+  /** Somebody else began the transaction, and may end it while the work runs. */
+  get adopted(): boolean {
+    return this.watch === undefined;
   }
 
   /** False once code that the transaction started is on its own. */
@@ -160,6 +185,12 @@ export function findFrame(test: (frame: Frame) => boolean): Frame | undefined {
 /** @internal The transaction that statements through `owner` belong to, which may have just ended. */
 export function frameOn(owner: unknown): Frame | undefined {
   return findFrame(({ scope, left }) => !left && scope.owners.has(owner));
+}
+
+/** @internal The transaction on `owner` whose work is running, and has called this code. */
+export function workingScope(owner: unknown): Scope | undefined {
+  const frame = frameOn(owner);
+  return frame?.inWork && frame.scope.state === 'open' ? frame.scope : undefined;
 }
 
 /** @internal The open transaction on `owner` that the running code has left with allowSeparateCommit(). */

@@ -1,12 +1,10 @@
 // One database transaction, shared between `tx` and the application's client. It works on statements as text.
-import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { abortedError } from '../foundation/database-errors.js';
+import { TrilhaError, ignore, invalidArgument } from '../foundation/errors.js';
 import { Guest, isBoundary, partsAround } from './guest.js';
 import { type Channel, Savepoints } from './savepoints.js';
 import { type Scope, endedError, findFrame } from './scope.js';
 import { type Control, controlsIn, onlyReads } from './sql-text.js';
-
-const ignore = (): void => undefined;
 
 /** @internal One call of a driver. */
 export interface Call {

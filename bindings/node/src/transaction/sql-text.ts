@@ -101,6 +101,10 @@ export const controlsIn = remembering((text): readonly { text: string; control: 
   return statements.some(({ control }) => control !== undefined) ? statements : [];
 });
 
+/** @internal As in 'ReadCommitted'. */
+export const levelAsOneWord = (level: string | undefined): string | undefined =>
+  level?.replace(/(?:^| )(.)/g, (_, first: string) => first.toUpperCase());
+
 /** @internal */
 export const isStricter = (level: string, than: string): boolean => LEVELS.indexOf(level) > LEVELS.indexOf(than);
 

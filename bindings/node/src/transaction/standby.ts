@@ -1,7 +1,7 @@
 // Makes the commit of a transaction() wait for a synchronous standby, and notices when PostgreSQL gives up that wait.
-import { TrilhaError } from '../foundation/errors.js';
-import type { Connection } from '../client/adapters.js';
 import { databaseError } from '../foundation/database-errors.js';
+import { TrilhaError } from '../foundation/errors.js';
+import type { Connection } from './connection.js';
 
 const HAS_STANDBY = "pg_catalog.current_setting('synchronous_standby_names') <> ''";
 

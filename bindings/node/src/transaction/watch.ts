@@ -1,10 +1,8 @@
 // What Trilha records of a transaction: its running statements, its failure, and the callbacks for after its commit.
-import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type Connection, connectionOf } from '../client/adapters.js';
+import { TrilhaError, ignore } from '../foundation/errors.js';
+import type { Connection } from './connection.js';
 import { inDialect } from './dialects.js';
-import { currentMockTransaction } from '../testing/mock-transaction.js';
-import type { PgPipeline } from '../driver/pg/pipeline.js';
-import { Scope, openScope } from './scope.js';
+import { openScope, workingScope } from './scope.js';
 import type { StandbyWait } from './standby.js';
 
 /** @internal */
@@ -18,19 +16,16 @@ export interface Watch {
   wakes: Set<() => void>;
   /** Only in a transaction that Trilha began. */
   standby?: StandbyWait;
-  pipeline?: PgPipeline;
+  connection?: Connection;
+  /** Only in an inbox's own transaction: the id of the one that has its new row. */
+  inbox?: { xid?: string };
 }
 
 /** @internal By the transaction's key. */
 export const watches = new WeakMap<object, Watch>();
 
 /** @internal */
-export const scopeWatches = new WeakMap<Scope, Watch>();
-
-/** @internal */
 export const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
-
-const ignore = (): void => undefined;
 
 /** @internal Queues `step` behind Trilha's other statements. transaction() reports a failure that nobody awaits. */
 export function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
@@ -48,28 +43,13 @@ export function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
 
 /** @internal Returns false if transaction() did not begin it. Otherwise `wake` runs after the commit. */
 export function wakeAfterCommit(connection: Connection, wake: () => void): boolean {
-  const [watch, scope] = [watches.get(connection.key), openScope()];
-  (watch ?? (scope && scopeWatches.get(scope)))?.wakes.add(wake);
+  const watch = watches.get(connection.key);
+  (watch ?? openScope()?.watch)?.wakes.add(wake);
   return watch !== undefined;
 }
 
-/**
- * Calls `callback` after the commit of a transaction(), and never after a rollback, also not of a savepoint.
- *
- * Callbacks run in order, before transaction() resolves. A crash loses them: use the outbox for what must happen.
- * Their errors do not undo the commit. In an ambient transaction, transaction() must have begun the outermost one.
- * With Prisma 8, pass the outermost `tx`. A query function has no afterCommit().
- */
-export async function afterCommit(tx: object, callback: () => unknown): Promise<void> {
-  if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');
-  const mock = currentMockTransaction();
-  if (mock?.state === 'open') return void mock.callbacks.push(callback);
-  const connection = connectionOf(tx);
-  const watch = watches.get(connection.key);
-  if (watch === undefined)
-    throw invalidArgument(
-      "afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction, or that of @Transactional(), does not report its commit",
-    );
+/** @internal */
+export async function addCallback(watch: Watch, connection: Connection, callback: () => unknown): Promise<void> {
   const entry = { run: callback, previous: 0 };
   const number = watch.callbacks.push(entry);
   await enlist(watch, async () => {
@@ -77,10 +57,10 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   });
 }
 
-/** @internal Makes a transaction of inbox.process() fail if `xid` is rolled back before its end. It may replace another. */
-export function expectCommit(tx: object, xid: string, replaces = false): void {
-  const pipeline = watches.get(connectionOf(tx).key)?.pipeline;
-  if (pipeline && (replaces || pipeline.xid === undefined)) pipeline.xid = xid;
+/** @internal An ORM takes the end of a transaction that has joined another for a commit. Its `hook` waits for the real one. */
+export function atRealCommit(root: object, hook: () => unknown): unknown {
+  const watch = workingScope(root)?.watch;
+  return watch?.connection ? addCallback(watch, watch.connection, hook) : hook();
 }
 
 /** @internal Adds the failure that aborted the transaction. */
@@ -98,7 +78,7 @@ export async function checkBeforeCommit(connection: Connection, watch: Watch): P
   const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
   try {
     return await inDialect('the commit', connection, (dialect) =>
-      dialect.beforeCommit(connection, marked, watch.standby, watch.pipeline?.xid),
+      dialect.beforeCommit(connection, marked, watch.standby, watch.inbox?.xid),
     );
   } catch (error) {
     throw withCause(error as TrilhaError, watch);

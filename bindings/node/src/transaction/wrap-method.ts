@@ -17,25 +17,31 @@ export function missingMember(name: string, onlyToJoin = false): TrilhaError {
 }
 
 /** @internal Refuses a client that has no such method. */
-export function wrapMethod(owner: object | null | undefined, name: string, around: Around): void {
-  if (!owner || !wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`);
+export function wrapMethod(owner: object | undefined, name: string, around: Around): void {
+  if (!wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`);
 }
 
 /** @internal The same for a method that only joining needs. */
-export function wrapToJoin(owner: object | null | undefined, name: string, around: Around): void {
-  if (!owner || !wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`, true);
+export function wrapToJoin(owner: object | undefined, name: string, around: Around): void {
+  if (!wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`, true);
 }
 
 /** @internal Returns false if there is no such method. An inherited one is looked up at each call, since a tracer may replace it. */
-export function wrapIfPresent(owner: object, name: string, around: Around): boolean {
+export function wrapIfPresent(owner: object | undefined, name: string, around: Around): boolean {
   const methods = owner as Record<string, Method>;
-  if (typeof methods[name] !== 'function') return false;
-  const own = Object.hasOwn(owner, name) ? methods[name] : undefined;
+  if (typeof methods?.[name] !== 'function') return false;
+  const own = Object.hasOwn(methods, name) ? methods[name] : undefined;
   methods[name] = function (...values) {
     const original = own ?? (Object.getPrototypeOf(owner) as typeof methods)[name];
     return around((given = values) => original.apply(this, given), values, this);
   };
   return true;
+}
+
+/** @internal The object, or the prototype of one of its classes, that has this member itself. */
+export function ownerOf(object: object | null, name: string): object | undefined {
+  if (object === null || Object.hasOwn(object, name)) return object ?? undefined;
+  return ownerOf(Object.getPrototypeOf(object) as object | null, name);
 }
 
 /** @internal Returns the calls of a method that `run` makes before it returns. */
@@ -60,19 +66,23 @@ export function observeCalls(
   return calls;
 }
 
-/** With the error of a hook that has failed. */
-const hooked = new WeakMap<object, unknown>();
+/** By owner and purpose, with the error of a hook that has failed. */
+const hooked = new WeakMap<object, Map<string, unknown>>();
 
-/** @internal Calls `hook` once for each owner, and throws its error each time. Without an owner, it lets `hook` refuse. */
-export function hookOnce(owner: object | null | undefined, hook: () => void): void {
+/**
+ * @internal Calls `hook` once for each owner, and throws its error each time. Without an owner, it lets `hook` refuse.
+ * A second hook on one owner needs a `purpose`.
+ */
+export function hookOnce(owner: object | undefined, hook: () => void, purpose = ''): void {
   if (!owner) return hook();
-  if (hooked.get(owner) !== undefined) throw hooked.get(owner);
-  if (hooked.has(owner)) return;
-  hooked.set(owner, undefined);
+  const outcomes = hooked.getOrInsertComputed(owner, () => new Map());
+  if (outcomes.get(purpose) !== undefined) throw outcomes.get(purpose);
+  if (outcomes.has(purpose)) return;
+  outcomes.set(purpose, undefined);
   try {
     hook();
   } catch (error) {
-    hooked.set(owner, error);
+    outcomes.set(purpose, error);
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 // Sends several statements in one round trip of `pg`. No Sync lies between them, so after a failure the server skips the rest.
-import type { Values } from '../../client/adapters.js';
+import type { Values } from '../../transaction/connection.js';
 import { withoutGuard } from './guard.js';
 import { type PgConnection, isSubmittable, textOf } from './lease.js';
 import type { Prepared } from './prepared.js';

@@ -5,11 +5,12 @@
 // hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
-import { TrilhaError, invalidArgument } from '../../foundation/errors.js';
 import { abortedError } from '../../foundation/database-errors.js';
-import { lateRollbacks, realConnection } from './lease.js';
-import { poolOf } from '../../outbox/pool-share.js';
+import { TrilhaError, ignore } from '../../foundation/errors.js';
+import { TIMER_MAX_MS } from '../../foundation/timers.js';
 import { controlsIn } from '../../transaction/sql-text.js';
+import type { PgPool } from './join.js';
+import { lateRollbacks, realConnection, textOf } from './lease.js';
 
 type Statement = string | { text?: string; query_timeout?: number };
 
@@ -24,35 +25,13 @@ interface PgClient extends EventEmitter {
   __knex__disposed?: string;
 }
 
-/** @internal Of `@prisma/adapter-pg`: its adapter, whose client is the pool, or a transaction. */
-export interface PrismaQueryable {
-  client?: object;
-  executeRaw(...values: unknown[]): unknown;
-  startTransaction(...values: unknown[]): unknown;
-  dispose(): Promise<void>;
-}
-
-/** @internal */
-export interface PrismaFactory {
-  adapterName?: string;
-  externalPool?: { options: PrismaFactory['config'] } | null;
-  config?: { query_timeout?: unknown; connectionString?: string };
-  connect(): Promise<PrismaQueryable>;
-}
-
 const PG_CLIENT_FILE = /[\\/]pg[\\/]lib[\\/]client\.js$/;
 const ENDS_TRANSACTION = /^\s*(rollback|commit)\b/i;
-/** The longest timer. With 0, `pg` would use the connection's limit. */
-const UNLIMITED_MS = 2 ** 31 - 1;
 
 const guarded = new WeakSet<object>();
 const checked = new WeakSet<object>();
-/** By Prisma's adapter factory: settles when it has its guard, or is among the `unguarded`. */
-const guarding = new WeakMap<object, Promise<unknown>>();
-const unguarded = new WeakSet<object>();
 const originals = new WeakMap<object, object>();
 let hasGuardedDrivers = false;
-const ignore = (): void => undefined;
 
 function isFirstVisit(value: object): boolean {
   if (guarded.has(value)) return false;
@@ -79,7 +58,8 @@ function guardTransactionEnds(client: PgClient): void {
     if (ofKnex) client.__knex__disposed = 'the end of its transaction timed out';
     if (ofKnex || client.release !== undefined) return client.end();
     const text = /^\s*rollback/i.test(failed) ? failed : 'ROLLBACK';
-    const rollback = query.call(client, { text, query_timeout: UNLIMITED_MS });
+    // With 0, `pg` would use the connection's limit.
+    const rollback = query.call(client, { text, query_timeout: TIMER_MAX_MS });
     lateRollbacks.set(client, rollback);
     return rollback?.finally(() => lateRollbacks.get(client) === rollback && lateRollbacks.delete(client));
   }
@@ -87,7 +67,7 @@ function guardTransactionEnds(client: PgClient): void {
     if (error?.severity === undefined) abort(text)?.catch(ignore);
   }
   client.query = (statement, ...rest) => {
-    const text = typeof statement === 'string' ? statement : (statement?.text ?? '');
+    const text = textOf(statement);
     if (!ENDS_TRANSACTION.test(text)) return query.call(client, statement, ...rest);
     const callback = rest.at(-1);
     if (typeof callback === 'function') {
@@ -122,7 +102,7 @@ function surviveDisconnect(client: PgClient): void {
 export function guardConnection(connection: object | undefined, pooled = false): void {
   const client = (connection && realConnection(connection)) as PgClient | undefined;
   if (client?.connectionParameters === undefined || !isFirstVisit(client)) return;
-  if (client.connectionParameters.query_timeout) guardTransactionEnds(client);
+  if (client.connectionParameters?.query_timeout) guardTransactionEnds(client);
   if (pooled || client.release !== undefined) surviveDisconnect(client);
 }
 
@@ -135,8 +115,7 @@ export function failAbortedCommit(connection: object | undefined, cause: TrilhaE
   if (client?.connectionParameters === undefined || checked.has(client)) return;
   const [{ query }, hadOwn] = [client, Object.hasOwn(client, 'query') || realConnection(client) !== client];
   const checking: PgClient['query'] = (statement, ...rest) => {
-    const text = typeof statement === 'string' ? statement : (statement?.text ?? '');
-    const verb = checked.has(client) ? controlsIn(text)[0]?.control?.verb : undefined;
+    const verb = checked.has(client) ? controlsIn(textOf(statement))[0]?.control?.verb : undefined;
     const result = query.call(client, statement, ...rest);
     if (verb !== 'commit' && verb !== 'rollback') return result;
     checked.delete(client);
@@ -171,64 +150,7 @@ export function guardDrivers(): void {
   }
 }
 
-/** @internal Prisma hides its adapter. A second one, which never connects, leads to the prototype that has `method`. */
-export async function adapterClassWith(
-  factory: PrismaFactory,
-  method: keyof PrismaQueryable,
-): Promise<PrismaQueryable> {
-  const unconfigured = Object.create(factory, {
-    externalPool: { value: null },
-    config: { value: {} },
-  }) as PrismaFactory;
-  const adapter = await unconfigured.connect();
-  await adapter.dispose();
-  let base = adapter;
-  while (!Object.hasOwn(base, method)) base = Object.getPrototypeOf(base) as PrismaQueryable;
-  return base;
-}
-
-async function guardPrisma(factory: PrismaFactory): Promise<void> {
-  const config = factory.externalPool?.options ?? factory.config;
-  if (!config?.query_timeout && !config?.connectionString?.includes('query_timeout')) return;
-  const base = await adapterClassWith(factory, 'executeRaw');
-  if (!isFirstVisit(base)) return;
-  const { executeRaw } = base;
-  base.executeRaw = function (...values) {
-    guardConnection(this.client);
-    return executeRaw.apply(this, values);
-  };
-}
-
-const factoryOf = (db: object): PrismaFactory | undefined =>
-  (db as { _engineConfig?: { adapter?: PrismaFactory } })._engineConfig?.adapter;
-
-/** @internal Of a client or transaction of Prisma. It is true until guardPool() has found out. */
-export const guardsRollbacks = (db: object): boolean => !unguarded.has(factoryOf(db) as object);
-
-/** @internal */
-export function unguardedTimeoutError(): TrilhaError {
-  return invalidArgument(
-    "Trilha cannot check this Prisma adapter's rollbacks, so after a query_timeout a failed transaction could commit with the next one: set statement_timeout instead",
-  );
-}
-
-/** @internal Call it after guardPool(). */
-export async function requireGuard(db: object): Promise<void> {
-  await guarding.get(factoryOf(db) as object);
-  if (!guardsRollbacks(db)) throw unguardedTimeoutError();
-}
-
-/** @internal Guards all connections of a client's or transaction's pool, since work can fail before its first enqueue. */
-export function guardPool(db: object): void {
-  const factory = factoryOf(db);
-  if (factory?.adapterName === '@prisma/adapter-pg') {
-    if (isFirstVisit(factory))
-      guarding.set(
-        factory,
-        guardPrisma(factory).catch(() => unguarded.add(factory)),
-      );
-    return;
-  }
-  const pool = poolOf(db)?.key as Partial<EventEmitter> | undefined;
+/** @internal Guards all connections of a pool, since work can fail before its first enqueue. */
+export function guardPool(pool: PgPool | undefined): void {
   if (pool !== undefined && isFirstVisit(pool)) pool.on?.('acquire', (client) => guardConnection(client, true));
 }

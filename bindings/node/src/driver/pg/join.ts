@@ -1,27 +1,40 @@
-// Makes a pool or a single Client of `pg` join the transaction around its caller. TypeORM, Prisma and Drizzle all get
-// their connections there. Only the objects of a client that Trilha was given are changed.
-import { invalidArgument } from '../../foundation/errors.js';
+// Makes a pool or a single Client of `pg` join the transaction around its caller. Every library gets
+// its connections there. Only the objects of a client that Trilha was given are changed.
+import type { EventEmitter } from 'node:events';
+import { type TrilhaError, ignore, invalidArgument } from '../../foundation/errors.js';
+import { awaitEndOfLeft, unlessDeadlocked } from '../../transaction/deadlock.js';
+import {
+  type Scope,
+  currentContext,
+  endedError,
+  frameOn,
+  outsideTransactions,
+  scopeLeftOn,
+} from '../../transaction/scope.js';
+import { hookOnce, wrapMethod } from '../../transaction/wrap-method.js';
 import { guardConnection, noteWrapper } from './guard.js';
 import { type PgConnection, type RunCall, answer, leaseOf, replaceQuery, textOf } from './lease.js';
 import { type Borrower, SharedSession } from './session.js';
 import { PgTransaction } from './transaction.js';
-import { awaitEndOfLeft, unlessDeadlocked } from '../../transaction/deadlock.js';
-import { type Scope, currentContext, endedError, frameOn, outsideTransactions, scopeLeftOn } from '../../transaction/scope.js';
-import { hookOnce, wrapMethod } from '../../transaction/wrap-method.js';
 
 type Connected = (error: unknown, connection?: PgConnection, release?: unknown) => void;
 
-/** @internal A pool, or the driver of Prisma 8 that has one. */
-export interface PgPool {
+/** @internal A Pool, or an object that stands for one. */
+export interface PgPool extends Partial<Pick<EventEmitter, 'on'>> {
   options?: { max?: number };
+  /** Of a library's object that takes its connections from a Pool. */
   pool?: PgPool;
+  _clients?: PgConnection[];
   /** What the library assigns to a connection, and each lease must keep for itself. */
   leaseMembers?: object;
 }
 
-const ignore = (): void => undefined;
 const transactions = new WeakMap<Scope, PgTransaction>();
 const sessions = new WeakMap<PgTransaction, SharedSession>();
+
+/** @internal Undefined unless it is a Pool. */
+export const asPool = (value: unknown): PgPool | undefined =>
+  typeof (value as { totalCount?: unknown } | undefined)?.totalCount === 'number' ? (value as PgPool) : undefined;
 
 function ownerLease(scope: Scope, pool: PgPool, connection: PgConnection): PgConnection {
   guardConnection(connection, true);
@@ -119,7 +132,8 @@ export async function lend(pool: PgPool, connectReally: () => unknown): Promise<
 }
 
 /** @internal The first connection that `method` gives inside `scope` is the transaction's, and later callers share it. */
-export function joinPool(scope: Scope, pool: PgPool, method = 'connect'): void {
+export function joinPool(scope: Scope, pool: PgPool | undefined, method = 'connect'): void {
+  if (pool === undefined) return;
   scope.owners.add(pool);
   if (pool.leaseMembers !== undefined) return; // it stands for a library's own pool, whose adapter calls lend()
   hookOnce(pool, () => {
@@ -169,7 +183,6 @@ function hookSingle(client: PgConnection): Single {
     return answer(whenFree(client, single), given) as Promise<unknown>;
   };
   noteWrapper(client.query, original);
-  singles.set(client, single);
   return single;
 }
 
@@ -181,11 +194,14 @@ function whenFree(client: object, single: Single): RunCall {
   };
 }
 
+/** @internal */
+export const busyClientError = (): TrilhaError =>
+  invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
+
 /** @internal Returns the connection on which `scope` must begin its transaction. */
 export function joinSingle(scope: Scope, client: PgConnection): PgConnection {
-  const single = singles.get(client) ?? hookSingle(client);
-  if (single.holder !== undefined)
-    throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
+  const single = singles.getOrInsertComputed(client, () => hookSingle(client));
+  if (single.holder !== undefined) throw busyClientError();
   const transaction = new PgTransaction(scope, client, single.query);
   single.holder = scope;
   single.routes.set(scope, {

@@ -35,6 +35,10 @@ export type RunCall = (call: PgCall) => Promise<unknown>;
 /** A lease's real connection. */
 const connections = new WeakMap<object, object>();
 
+/** @internal One connection of `pg`, or a lease on one. */
+export const isPgClient = (client: object | undefined): boolean =>
+  (client as { connectionParameters?: object } | undefined)?.connectionParameters !== undefined;
+
 /** @internal Returns anything else unchanged. */
 export const realConnection = (client: object): object => connections.get(client) ?? client;
 

@@ -15,11 +15,8 @@ const handles = new WeakMap<object, PgPool>();
 
 /** @internal Returns the object that stands for `pool`. `hook` is called with it once. */
 export function handleOf(pool: object, max: number | undefined, hook: (handle: PgPool) => void): PgPool {
-  let handle = handles.get(pool);
-  if (handle === undefined) {
-    // Sequelize keeps its transaction's id in `uuid`, and releases a connection only while it has one.
-    handles.set(pool, (handle = { options: { max }, leaseMembers: { uuid: undefined } }));
-  }
+  // Sequelize keeps its transaction's id in `uuid`, and releases a connection only while it has one.
+  const handle = handles.getOrInsertComputed(pool, () => ({ options: { max }, leaseMembers: { uuid: undefined } }));
   hookOnce(pool, () => hook(handle));
   return handle;
 }

@@ -3,18 +3,17 @@
 // 'unused' until the library's BEGIN, and for good on a connection that takes no steps.
 // 'open': BEGIN was answered here, and travels with the next statement. Trilha's last statement travels with COMMIT.
 // 'ended' from COMMIT, ROLLBACK or the connection's release on. Statements pass unchanged.
-import { TrilhaError, invalidArgument } from '../../foundation/errors.js';
-import type { Row, Values } from '../../client/adapters.js';
 import { databaseError, sqlStateOf } from '../../foundation/database-errors.js';
+import { TrilhaError, ignore, invalidArgument } from '../../foundation/errors.js';
+import type { Row, Values } from '../../transaction/connection.js';
 import { LAST_STATEMENT, refuseRolledBack } from '../../transaction/dialects.js';
+import type { Scope } from '../../transaction/scope.js';
+import { resultOf } from '../../transaction/shared-transaction.js';
+import { controlsIn, markOwn } from '../../transaction/sql-text.js';
 import { type Send, type Step, beforeQueuing, canFollowSteps, sendAfter, takesSteps } from './exchange.js';
 import { noteWrapper } from './guard.js';
 import { type PgConnection, replaceQuery, textOf } from './lease.js';
 import { type Prepared, noteBackend, preparedOn, stopPreparing } from './prepared.js';
-import type { Scope } from '../../transaction/scope.js';
-import { resultOf } from '../../transaction/shared-transaction.js';
-import { controlsIn, markOwn } from '../../transaction/sql-text.js';
-import { isAccept } from '../../outbox/statements.js';
 
 /** @internal The end of the transaction's last statement. */
 export interface Ending {
@@ -34,8 +33,10 @@ interface Unanswered {
 const STATEMENT_LOST = '26000';
 /** Steps can precede it on any connection, because it has a value. */
 const CARRIER = ['SELECT $1::text', [null]];
-const ignore = (): void => undefined;
 const lacksAnswer = (steps: Step[]): boolean => steps.some(({ row }) => row === undefined);
+
+/** @internal */
+export const pipelines = new WeakMap<Scope, PgPipeline>();
 
 /** @internal For one transaction. */
 export class PgPipeline {
@@ -64,6 +65,9 @@ export class PgPipeline {
   #restoreQuery = ignore;
   #restoreQueue = ignore;
   #rollback: Promise<unknown> | undefined;
+
+  /** `isRepeated` tells the statements that are worth preparing. */
+  constructor(private readonly isRepeated: (text: string) => boolean) {}
 
   /** `query` is the connection's own method. */
   attach(scope: Scope, connection: PgConnection, query: Send): void {
@@ -119,7 +123,7 @@ export class PgPipeline {
     if (this.#ending && controls.some((control) => control?.verb === 'commit'))
       return await this.#commit(this.#ending, given);
     this.#lastFailed = true;
-    const result = await this.#run([], given, isAccept(text) ? this.#prepared(text) : undefined);
+    const result = await this.#run([], given, this.isRepeated(text) ? this.#prepared(text) : undefined);
     this.#lastFailed = false;
     return result;
   };

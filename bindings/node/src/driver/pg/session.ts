@@ -1,5 +1,6 @@
 // Looks after what a joined caller leaves in the session of a transaction's connection: advisory locks and LISTEN.
 // They outlast the transaction, so the connection must not go back to the pool with them.
+import { ignore } from '../../foundation/errors.js';
 import type { PgCall, PgConnection, RunCall } from './lease.js';
 
 const LOCK = /\bpg_(?:try_)?advisory_lock(?:_shared)?\s*\(/i;
@@ -7,7 +8,6 @@ const UNLOCK = /^\s*select\s+(?:pg_catalog\.)?pg_advisory_unlock(?:_shared)?\s*\
 const ANY_UNLOCK = /\bpg_advisory_unlock/i;
 const LISTEN = /^\s*listen\s[^;]*;?\s*$/i;
 const UNLISTEN = /^\s*unlisten\s[^;]*;?\s*$/i;
-const ignore = (): void => undefined;
 
 /** @internal A caller of the pool, from connect() to release(). */
 export interface Borrower {

@@ -1,12 +1,11 @@
 // A shared transaction on a connection of `pg`. Each of its statements passes through one function here.
-import type { Row, Values } from '../../client/adapters.js';
-import type { Sender } from '../../races/handler-level.js';
-import { type PgCall, type PgConnection, isSubmittable } from './lease.js';
-import type { PgPipeline } from './pipeline.js';
+import type { Row, Values } from '../../transaction/connection.js';
 import type { Channel } from '../../transaction/savepoints.js';
-import type { Scope } from '../../transaction/scope.js';
+import type { Scope, Sender } from '../../transaction/scope.js';
 import { SharedTransaction } from '../../transaction/shared-transaction.js';
 import { isOwn } from '../../transaction/sql-text.js';
+import { type PgCall, type PgConnection, isSubmittable } from './lease.js';
+import { type PgPipeline, pipelines } from './pipeline.js';
 
 /** With `prependSearchPath`, Sequelize puts this before each statement. */
 const SEARCH_PATH = /^SET search_path to [^;]*;(?=\s*\S)/;
@@ -34,7 +33,7 @@ export class PgTransaction extends SharedTransaction<PgCall> {
     readonly connection: PgConnection,
     query: (...given: unknown[]) => Promise<unknown>,
   ) {
-    const { pipeline } = scope;
+    const pipeline = pipelines.get(scope);
     pipeline?.attach(scope, connection, query);
     const run = pipeline?.query ?? query;
     const direct = channelOf((text, values) => run(text, values));

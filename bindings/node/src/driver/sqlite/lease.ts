@@ -1,8 +1,8 @@
-// Makes Knex, Kysely and Sequelize join a transaction on SQLite. Each asks for a connection before a statement, and gets a
-// lease on that of the open transaction.
-import type { Row, Values } from '../../client/adapters.js';
+// Joins the libraries that ask for a connection to SQLite before each statement. They get a lease on that of the open transaction.
+import { ignore } from '../../foundation/errors.js';
+import type { Row, Values } from '../../transaction/connection.js';
 import { type Scope, frameOn, outsideTransactions } from '../../transaction/scope.js';
-import { gateOn } from './gate.js';
+import { gates } from './gate.js';
 import { newGuest, share } from './join.js';
 import { keepDurableOn } from './transaction.js';
 
@@ -23,7 +23,6 @@ export interface SqlitePool extends SqliteDriver {
   release(connection: object): unknown;
 }
 
-const ignore = (): void => undefined;
 const releases = new WeakMap<object, () => unknown>();
 /** Runs a statement on the connection of a transaction. */
 const senders = new WeakMap<Scope, (send: Parameters<Route>[1]) => Promise<unknown>>();
@@ -53,7 +52,7 @@ async function ownerLease(scope: Scope, pool: SqlitePool): Promise<object> {
 
 /** @internal Takes the place of `pool.acquire`. `root` is that of the client. */
 export function borrowSqlite(root: object, pool: SqlitePool): Promise<object> {
-  const [gate, scope, joined] = [gateOn(root), frameOn(root)?.scope, newGuest(root)];
+  const [gate, scope, joined] = [gates.get(root), frameOn(root)?.scope, newGuest(root)];
   const acquire = (): Promise<object> => (gate ? (gate.pass(() => pool.acquire()) as Promise<object>) : pool.acquire());
   const sender = scope && senders.get(scope);
   if (joined === undefined || sender === undefined)

@@ -4,6 +4,8 @@ import { sleep, within } from '../../foundation/timers.js';
 
 /** @internal */
 export const LOCK_WAIT_MS = 30_000;
+/** @internal For what gives no signal when it is free. */
+export const POLL_MS = 2;
 
 /** For each file: settles when its last queued caller has ended. */
 const queues = new Map<string, Promise<true>>();

@@ -1,14 +1,15 @@
 // The adapter of Knex. Trilha's statements go straight to the connection, past the application's mappers of names.
-import { TrilhaError } from '../../foundation/errors.js';
-import type { FullAdapter } from '../adapter.js';
-import type { Row, Values, Work } from '../../client/adapters.js';
-import { type Borrowed, borrow, handleOf } from '../../driver/pg/own-pools.js';
-import { aroundOwnTransaction } from '../own-transactions.js';
-import type { PgPool } from '../../driver/pg/join.js';
+import { type PgPool, asPool } from '../../driver/pg/join.js';
 import type { PgConnection } from '../../driver/pg/lease.js';
-import type { Scope } from '../../transaction/scope.js';
+import { type Borrowed, borrow, handleOf } from '../../driver/pg/own-pools.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from '../../driver/sqlite/lease.js';
+import { TrilhaError, ignore } from '../../foundation/errors.js';
+import type { Row, Values } from '../../transaction/connection.js';
+import { aroundOwnTransaction } from '../../transaction/nested.js';
+import type { Work } from '../../transaction/options.js';
+import type { Scope } from '../../transaction/scope.js';
 import { hookOnce, wrapMethod, wrapToJoin } from '../../transaction/wrap-method.js';
+import { leasingAdapter } from '../leasing.js';
 
 interface Tarn {
   max?: number;
@@ -20,7 +21,7 @@ interface Client {
   driverName: string;
   /** A client shares it with its transactions and its copies of withUserParams(). */
   logger: object;
-  config: { connectionPool?: { totalCount?: number } };
+  config: { connectionPool?: object };
   pool?: Tarn;
   acquireConnection(): Promise<object>;
   releaseConnection(connection: object): unknown;
@@ -38,11 +39,6 @@ interface Knex {
 }
 
 const ROUTE = Symbol('route');
-const ignore = (): void => undefined;
-
-/** @internal A client or a transaction. */
-export const isKnex = (value: unknown): boolean =>
-  typeof value === 'function' && typeof (value as Partial<Knex>).client?.acquireConnection === 'function';
 
 const outermost = (tx: Knex): Knex => (tx.parentTransaction ? outermost(tx.parentTransaction) : tx);
 const onSqlite = ({ client }: Knex): boolean => client.dialect === 'sqlite3';
@@ -112,23 +108,20 @@ function hookPool(db: Knex, pool: Tarn, handle: PgPool): void {
   });
 }
 
-/** Knex takes a Pool of `pg` in place of its own. */
-const poolOf = ({ client: { config } }: Knex): object | undefined =>
-  config.connectionPool?.totalCount === undefined ? undefined : config.connectionPool;
-
-function ownPool(db: Knex): PgPool | undefined {
-  const { pool } = db.client;
-  if (pool === undefined || poolOf(db) !== undefined) return undefined;
+function poolOf(db: Knex): PgPool | undefined {
+  const { pool, config } = db.client;
+  // Knex takes a Pool of `pg` in place of its own.
+  if (pool === undefined || asPool(config.connectionPool)) return asPool(config.connectionPool);
   const handle = handleOf(pool, pool.max, (each) => hookPool(db, pool, each));
   return onSqlite(db) ? undefined : handle;
 }
 
 function guard(db: Knex): void {
   hookStatements(db.client);
-  ownPool(db);
+  poolOf(db);
 }
 
-function join(db: Knex, { joins }: Scope): void {
+function lendTo({ joins }: Scope, db: Knex): void {
   guard(db);
   if (!joins || db.isTransaction) return;
   hookOnce(db.context, () => {
@@ -143,40 +136,34 @@ async function withConnection<R>({ client }: Knex, use: (connection: object) => 
   return use(connection).finally(() => client.releaseConnection(connection));
 }
 
-function query(db: Knex, sql: string, values: Values): Promise<Row[]> {
-  return withConnection(db, async (connection) =>
-    onSqlite(db)
-      ? await sqliteOf(db).query(connection, sql, values)
-      : ((await (connection as PgConnection).query(sql, values)) as { rows: Row[] }).rows,
+function query(db: Knex, sql: string, values: Values): Promise<unknown> {
+  return withConnection(db, (connection) =>
+    onSqlite(db) ? sqliteOf(db).query(connection, sql, values) : (connection as PgConnection).query(sql, values),
   );
 }
 
 /** @internal */
-export const knexAdapter: FullAdapter = {
+export const knexAdapter = leasingAdapter({
   pool: poolOf,
-  ownPool,
   guard,
+  lendTo,
   query,
   execute: (db: Knex, sql) =>
     onSqlite(db) ? withConnection(db, (connection) => sqliteOf(db).execute(connection, sql)) : query(db, sql, []),
-  begin: (db: Knex, work, { isolationLevel } = {}) => db.transaction(work, { isolationLevel }),
+  begin: (db: Knex, work, { isolationLevel }) => db.transaction(work, { isolationLevel }),
   rootOf: (db: Knex) => db.client.logger,
-  driverOf: (db: Knex) =>
-    onSqlite(db) ? 'sqlite' : db.client.dialect === 'postgresql' ? 'postgres' : db.client.dialect,
+  driverOf: (db: Knex) => (onSqlite(db) ? 'sqlite' : db.client.dialect),
   isTransaction: (db: Knex) => db.isTransaction === true,
   keyOf: (db: Knex) => (db.isTransaction && !db.isCompleted() ? outermost(db) : undefined),
-  join,
-  own: {
-    connectionOf: (tx: Knex) => tx.client.acquireConnection(),
-    sqlite: sqliteOf,
-    beforeCommit(tx: Knex, check) {
-      const root = outermost(tx);
-      wrapMethod(root, 'commit', (call) => {
-        const failed = (error: Error): Promise<never> => root.rollback(error).then(() => Promise.reject(error));
-        const ended = check().then(() => call(), failed);
-        ended.catch(ignore); // a caller may await the transaction's own promise instead, as MikroORM does
-        return ended;
-      });
-    },
+  connectionOf: (tx: Knex) => tx.client.acquireConnection(),
+  sqliteDriver: sqliteOf,
+  beforeCommit(tx: Knex, check) {
+    const root = outermost(tx);
+    wrapMethod(root, 'commit', (call) => {
+      const failed = (error: Error): Promise<never> => root.rollback(error).then(() => Promise.reject(error));
+      const ended = check().then(() => call(), failed);
+      ended.catch(ignore); // a caller may await the transaction's own promise instead, as MikroORM does
+      return ended;
+    });
   },
-};
+});

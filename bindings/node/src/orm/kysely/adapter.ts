@@ -1,15 +1,16 @@
 // The adapter of Kysely. Its driver, dialect and pool are private fields, so each is observed once during a synchronous call.
 // It has no public way to them. A version in which an observation finds nothing is refused.
 import { createRequire } from 'node:module';
-import { type TrilhaError, invalidArgument } from '../../foundation/errors.js';
-import type { FullAdapter } from '../adapter.js';
-import { type Row, type Values, type Work, notInTransaction } from '../../client/adapters.js';
-import { aroundOwnTransaction } from '../own-transactions.js';
-import { type PgPool, lend } from '../../driver/pg/join.js';
+import { type PgPool, asPool, lend } from '../../driver/pg/join.js';
 import { type PgConnection, replaceQuery } from '../../driver/pg/lease.js';
-import { currentContext, outsideTransactions } from '../../transaction/scope.js';
 import { type SqliteDriver, borrowSqlite, releaseOf } from '../../driver/sqlite/lease.js';
-import { hookOnce, observeCalls, wrapIfPresent, wrapMethod } from '../../transaction/wrap-method.js';
+import { type TrilhaError, ignore, invalidArgument } from '../../foundation/errors.js';
+import { type Row, type Values, notInTransaction } from '../../transaction/connection.js';
+import { aroundOwnTransaction } from '../../transaction/nested.js';
+import type { Work } from '../../transaction/options.js';
+import { type Scope, currentContext, outsideTransactions } from '../../transaction/scope.js';
+import { hookOnce, observeCalls, ownerOf, wrapIfPresent, wrapMethod } from '../../transaction/wrap-method.js';
+import { leasingAdapter } from '../leasing.js';
 
 interface Result {
   rows: Row[];
@@ -72,14 +73,7 @@ interface Parts extends Props {
   /** Settles when `pool` is known, and hooked. */
   joined?: Promise<void>;
   /** Resolves with the first connection that a transaction has shown. */
-  shown: Promise<Connection>;
-  show: (connection: Connection) => void;
-}
-
-/** One transaction's hooks, by its connection. */
-interface Open {
-  keys: object[];
-  checks: (() => Promise<void>)[];
+  shown: PromiseWithResolvers<Connection>;
 }
 
 const DRIVER_METHODS = ['init', 'acquireConnection', 'releaseConnection', 'commitTransaction', 'rollbackTransaction'];
@@ -94,22 +88,19 @@ const COPYING_METHODS = [
   '$pickTables',
 ];
 
-const ignore = (): void => undefined;
 const clients = new WeakMap<object, Parts>();
 const keys = new WeakMap<object, object>();
 /** By a transaction's key. */
 const connections = new WeakMap<object, Promise<Connection>>();
 const ended = new WeakSet<object>();
-const opens = new WeakMap<Connection, Open>();
+const checks = new WeakMap<object, () => Promise<void>>();
+/** The keys of the transaction that is open on a connection. */
+const opens = new WeakMap<Connection, object[]>();
 
-/** @internal A client or a transaction. */
-export const isKysely = (value: object): boolean =>
-  typeof (value as Partial<Kysely>).getExecutor === 'function' && 'isTransaction' in value;
-
-/** @internal withSchema() is a plugin too. */
-export function hasSamePlugins(client: object, tx: object): boolean {
-  const [own, other] = [client, tx].map((db) => (db as Kysely).getExecutor().plugins);
-  return own.length === other.length && own.every((plugin, i) => plugin === other[i]);
+/** withSchema() is a plugin too. */
+function hasOtherPlugins(client: Kysely, tx: Kysely): boolean {
+  const [own, other] = [client, tx].map((db) => db.getExecutor().plugins);
+  return own.length !== other.length || own.some((plugin, i) => plugin !== other[i]);
 }
 
 function unsupported(part: string): TrilhaError {
@@ -142,20 +133,23 @@ function kindOf(root: object, { pool }: Config): string {
 }
 
 function partsOf(db: Kysely): Parts {
-  const root = rootOf(db);
-  let parts = clients.get(root);
-  if (parts === undefined) {
+  return clients.getOrInsertComputed(rootOf(db), (root) => {
     const { driver, dialect } = propsOf(db);
     const config: Config = frozenIn(() => dialect.createDriver()).at(-1) ?? {};
     if (dialect.constructor.name === 'PostgresDialect' && config.pool === undefined) throw unsupported('pool');
-    const kind = kindOf(root, config);
     const pool = typeof config.pool === 'object' ? config.pool : undefined;
-    const { promise: shown, resolve: show } = Promise.withResolvers<Connection>();
-    parts = { root, driver, dialect, config, kind, pool, shown, show };
-    clients.set(root, parts);
+    const parts = {
+      root,
+      driver,
+      dialect,
+      config,
+      kind: kindOf(root, config),
+      pool,
+      shown: Promise.withResolvers<Connection>(),
+    };
     hookDriver(parts);
-  }
-  return parts;
+    return parts;
+  });
 }
 
 const send = async (connection: object, sql: string, parameters: Values): Promise<Row[]> => {
@@ -187,9 +181,9 @@ function hookDriver({ root, driver, kind }: Parts): void {
       const open = opens.get(connection);
       if (open === undefined) return call();
       return (async () => {
-        if (name === 'commitTransaction') for (const check of open.checks) await check();
+        if (name === 'commitTransaction') for (const key of open) await checks.get(key)?.();
         opens.delete(connection);
-        for (const key of open.keys) ended.add(key);
+        for (const key of open) ended.add(key);
         return await call();
       })();
     });
@@ -230,7 +224,7 @@ async function revealPool(parts: Parts): Promise<void> {
   // The caller may be in a transaction that has the pool's last connection.
   const connection = await Promise.race([
     acquired.then((own) => driver.releaseConnection(own).then(() => own)),
-    parts.shown,
+    parts.shown.promise,
   ]);
   if (connected === undefined || inner === undefined)
     throw invalidArgument(
@@ -241,7 +235,7 @@ async function revealPool(parts: Parts): Promise<void> {
     keepHooksOffLeases(inner, parts.pool, config, connection.constructor);
 }
 
-async function join(db: Kysely): Promise<void> {
+async function lendTo(_scope: Scope, db: Kysely): Promise<void> {
   guard(db);
   const parts = partsOf(db);
   const { pool, onCreateConnection, onReserveConnection } = parts.config;
@@ -272,8 +266,7 @@ function withContext(builder: Builder, root: object): Builder {
 /** withSchema() and withPlugin() return further clients, so the class is wrapped. */
 function guard(db: Kysely): void {
   partsOf(db);
-  let base: object = db;
-  while (!Object.hasOwn(base, 'getExecutor')) base = Object.getPrototypeOf(base) as object;
+  const base = ownerOf(db, 'getExecutor');
   hookOnce(base, () => {
     wrapMethod(base, 'transaction', (call, _values, self) => {
       const root = rootOf(self as Kysely);
@@ -284,12 +277,11 @@ function guard(db: Kysely): void {
 
 function identityOf(tx: Kysely): object {
   if (tx.isCommitted === undefined) return keys.get(tx) ?? tx;
-  if (!keys.has(tx)) {
+  return keys.getOrInsertComputed(tx, () => {
     const own = frozenIn(() => tx.withoutPlugins()).findLast(({ connection }) => connection);
     if (own === undefined) throw unsupported('connection');
-    keys.set(tx, own.connection as object);
-  }
-  return keys.get(tx) as object;
+    return own.connection as object;
+  });
 }
 
 function followCopies(tx: Kysely): void {
@@ -307,28 +299,18 @@ function followCopies(tx: Kysely): void {
 
 /** Asks only once, since a transaction gives its connection to one caller at a time, and holds it during its commit. */
 function connectionOf(tx: Kysely): Promise<Connection> {
-  const key = identityOf(tx);
-  const noted = (connection: Connection): Promise<Connection> => {
-    const open = opens.get(connection) ?? { keys: [], checks: [] };
-    opens.set(connection, open);
-    partsOf(tx).show(connection);
-    open.keys.push(key);
-    open.checks.push(async () => await checks.get(key)?.());
-    return Promise.resolve(connection);
-  };
-  if (!connections.has(key)) {
-    partsOf(tx);
+  return connections.getOrInsertComputed(identityOf(tx), (key) => {
+    const { shown } = partsOf(tx);
     followCopies(tx);
+    const noted = (connection: Connection): Promise<Connection> => {
+      opens.getOrInsert(connection, []).push(key);
+      shown.resolve(connection);
+      return Promise.resolve(connection);
+    };
     const provided = (async () => await tx.getExecutor().provideConnection(noted))();
-    connections.set(
-      key,
-      provided.catch(() => Promise.reject(notInTransaction('this object of Kysely'))),
-    );
-  }
-  return connections.get(key) as Promise<Connection>;
+    return provided.catch(() => Promise.reject(notInTransaction('this object of Kysely')));
+  });
 }
-
-const checks = new WeakMap<object, () => Promise<void>>();
 
 /** The connection of `pg` that would get a statement of `connection`. That statement is not sent. */
 function pgConnectionOf(connection: Connection, pool: Pool): object {
@@ -348,10 +330,11 @@ function pgConnectionOf(connection: Connection, pool: Pool): object {
 }
 
 /** @internal */
-export const kyselyAdapter: FullAdapter = {
-  pool: (db: Kysely) => partsOf(db).pool,
+export const kyselyAdapter = leasingAdapter({
+  pool: (db: Kysely) => asPool(partsOf(db).pool),
   guard,
-  join,
+  lendTo,
+  hasOtherPlugins,
   rootOf,
   driverOf: (db: Kysely) => partsOf(db).kind,
   isTransaction: (db: Kysely) => db.isTransaction,
@@ -363,19 +346,17 @@ export const kyselyAdapter: FullAdapter = {
     db.isTransaction
       ? connectionOf(db).then((connection) => send(connection, sql, values))
       : db.getExecutor().provideConnection((connection) => send(connection, sql, values)),
-  begin(db: Kysely, work, { isolationLevel } = {}) {
+  begin(db: Kysely, work, { isolationLevel }) {
     const builder = isolationLevel ? db.transaction().setIsolationLevel(isolationLevel) : db.transaction();
     return builder.execute((tx) => connectionOf(tx as Kysely).then(() => work(tx)));
   },
-  own: {
-    async connectionOf(tx: Kysely) {
-      const [connection, { kind, pool }] = [await connectionOf(tx), partsOf(tx)];
-      return kind === 'sqlite' ? connection : pool && pgConnectionOf(connection, pool);
-    },
-    sqlite: () => sqlite,
-    beforeCommit(tx: Kysely, check) {
-      checks.set(identityOf(tx), check);
-      connectionOf(tx).catch(ignore);
-    },
+  async connectionOf(tx: Kysely) {
+    const [connection, { kind, pool }] = [await connectionOf(tx), partsOf(tx)];
+    return kind === 'sqlite' ? connection : pool && pgConnectionOf(connection, pool);
   },
-};
+  sqliteDriver: () => sqlite,
+  beforeCommit(tx: Kysely, check) {
+    checks.set(identityOf(tx), check);
+    connectionOf(tx).catch(ignore);
+  },
+});

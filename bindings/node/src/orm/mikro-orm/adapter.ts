@@ -2,12 +2,15 @@
 // This file looks after its unit of work, and after the EntityManager that the global one stands for.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { TrilhaError, invalidArgument } from '../../foundation/errors.js';
-import type { AmbientSource, BeginOptions, FullAdapter, OwnTransactions } from '../adapter.js';
-import { type Work, connectionOf } from '../../client/adapters.js';
+import { queriesThrough } from '../../transaction/connection.js';
 import { partsAround } from '../../transaction/guest.js';
 import { requireLevel } from '../../transaction/isolation.js';
-import { isKnex, knexAdapter } from '../knex/adapter.js';
-import { kyselyAdapter } from '../kysely/adapter.js';
+import { inSavepoint } from '../../transaction/nested.js';
+import type { BeginOptions, Work } from '../../transaction/options.js';
+import { type Scope, currentContext, frameOn, leaveTransactions, workingScope } from '../../transaction/scope.js';
+import { hookOnce, observeCalls, ownerOf, wrapMethod } from '../../transaction/wrap-method.js';
+import { type Adapter, type AmbientSource, connectionThrough } from '../adapter.js';
+import { type LeasingAdapter, leasingAdapter } from '../leasing.js';
 import {
   type Changes,
   type Entities,
@@ -19,10 +22,7 @@ import {
   takePending,
   watchEntities,
 } from './entities.js';
-import { inSavepoint } from '../../transaction/nested.js';
-import { joinPool } from '../../driver/pg/join.js';
-import { type Scope, currentContext, frameOn, leaveTransactions } from '../../transaction/scope.js';
-import { hookOnce, observeCalls, wrapMethod } from '../../transaction/wrap-method.js';
+import { refuseDroppingOrm } from './schema.js';
 
 interface Connection {
   getKnex?(): object;
@@ -70,33 +70,24 @@ const successors = new WeakMap<Manager, () => Manager>();
 /** Inside allowSeparateCommit(): what takes the place of the transactions' EntityManagers. */
 const replacements = new AsyncLocalStorage<ReadonlyMap<Manager, Manager>>();
 
+/** Knex and Kysely are loaded through the list of adapters, so that only the one in use is. */
+let findAdapter: (db: object) => Adapter | undefined;
+
 const managerOf = (db: Db): Manager => ('fork' in db ? db : db.em);
 const clientOf = (connection: Connection): object =>
   (connection.getKnex ?? connection.getClient)?.call(connection) ?? {};
 /** The client of Knex or Kysely. */
 const lowerClient = (db: Db): object => clientOf(managerOf(db).getConnection('write'));
-const adapterFor = (lower: object): FullAdapter => (isKnex(lower) ? knexAdapter : kyselyAdapter);
-const lowerAdapter = (db: Db): FullAdapter => adapterFor(lowerClient(db));
-const lowerOwn = (db: Db): OwnTransactions => lowerAdapter(db).own as OwnTransactions;
+const lowerAdapter = (db: Db): LeasingAdapter => findAdapter(lowerClient(db)) as LeasingAdapter;
 /** The transaction of Knex or Kysely that a call of `db` would use, or else their client. */
 const lower = (db: Db): object => managerOf(db).getTransactionContext() ?? lowerClient(db);
 const rootOf = (db: Db): object => lowerAdapter(db).rootOf(lowerClient(db));
 const keyOf = (db: Db): object | undefined => lowerAdapter(db).keyOf(lower(db));
 
-/** @internal MikroORM or an EntityManager, of an SQL database. */
-export function isMikroOrm(value: object): boolean {
-  const { fork, em } = value as Partial<Manager> & { em?: Partial<Manager> };
-  // A repository has an `em` too.
-  const manager = (fork ? value : 'discoverEntity' in value ? em : undefined) as Partial<Manager> | undefined;
-  if (typeof manager?.getUnitOfWork !== 'function') return false;
-  const { getKnex, getClient } = (manager as Manager).getConnection('write');
-  return getKnex !== undefined || (getClient !== undefined && 'createQueryBuilder' in manager);
-}
-
-/** The open transaction whose work is calling `em`. */
+/** The open transaction whose work is calling `em`. Its class also serves MongoDB. */
 function scopeAround(em: Manager): Scope | undefined {
-  const frame = currentContext() !== undefined && isMikroOrm(em) ? frameOn(rootOf(em)) : undefined;
-  return frame?.inWork && frame.scope.state === 'open' && frame.scope.savepoints ? frame.scope : undefined;
+  const scope = currentContext() !== undefined && findAdapter(em) === adapter ? workingScope(rootOf(em)) : undefined;
+  return scope?.savepoints && scope;
 }
 
 /** A nested transaction shares the outer one's entities, and its rollback does not restore them. */
@@ -109,7 +100,7 @@ function doomIfChanged(scope: Scope, changes: Changes, cause?: unknown): void {
 
 /** MikroORM ignores the level of a savepoint. */
 async function prepareSavepoint(scope: Scope, outer: Manager, { isolationLevel }: Options): Promise<void> {
-  if (isolationLevel) await requireLevel(scope, connectionOf(outer), isolationLevel);
+  if (isolationLevel) await requireLevel(scope, connectionThrough(adapter, outer), isolationLevel);
   countFlushes(outer);
   await outer.flush();
 }
@@ -167,7 +158,7 @@ function nestByHand(managers: object): void {
     if (scope === undefined || outer === undefined) return await call();
     await prepareSavepoint(scope, em, options as Options);
     await call([{ ...(options as Options), ctx: outer }]);
-    begunByHand.set(em, [...(begunByHand.get(em) ?? []), { scope, outer, changes: watchEntities(em) }]);
+    begunByHand.getOrInsert(em, []).push({ scope, outer, changes: watchEntities(em) });
     return undefined;
   });
   for (const name of ['commit', 'rollback'])
@@ -217,9 +208,8 @@ function contextOf(em: Manager, resolve: () => Manager): Manager {
 }
 
 function guard(db: Db): void {
-  lowerAdapter(db).guard?.(lowerClient(db));
-  let managers: object = managerOf(db);
-  while (!Object.hasOwn(managers, 'getContext')) managers = Object.getPrototypeOf(managers) as object;
+  lowerAdapter(db).guard(lowerClient(db));
+  const managers = ownerOf(managerOf(db), 'getContext') as object;
   hookOnce(managers, () => {
     flushRequestContexts(newFollower(managerOf(db)));
     nestByHand(managers);
@@ -238,7 +228,7 @@ function guard(db: Db): void {
 const newFollower = (em: Manager): Manager => em.fork({ useContext: true, disableContextResolution: true });
 
 /** Without `fresh`, the work also has the entities of its request, as with transactional(). */
-async function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions = {}): Promise<unknown> {
+async function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions): Promise<unknown> {
   const given = managerOf(db);
   const scope = frameOn(rootOf(db))?.scope;
   const context = given.getContext(false);
@@ -270,13 +260,11 @@ async function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions
   }
 }
 
-function ambientOf(db: Db): AmbientSource {
+function sourceOf(db: Db): AmbientSource {
   const { driver } = managerOf(db);
-  const known = sources.get(driver);
-  if (known !== undefined) return known;
   guard(db);
   const follower = newFollower(managerOf(db));
-  const source: AmbientSource = {
+  return {
     get tx() {
       const em = follower.getContext(false);
       return em.driver === driver ? em : db;
@@ -284,38 +272,34 @@ function ambientOf(db: Db): AmbientSource {
     isTransactionActive: () => follower.getContext(false).driver === driver && keyOf(follower) !== undefined,
     withoutTransaction: (work) => separately(follower.getContext(false), () => work()),
   };
-  sources.set(driver, source);
-  return source;
 }
 
-/** @internal */
-export const mikroOrmAdapter: FullAdapter = {
+const adapter: Adapter = leasingAdapter({
   begin,
   guard,
   rootOf,
   keyOf,
-  ambientOf,
+  ambientOf: (db: Db) => sources.getOrInsertComputed(managerOf(db).driver, () => sourceOf(db)),
   flush: (tx: Db) => managerOf(tx).flush(),
-  pool: (db: Db) => lowerAdapter(db).pool(lowerClient(db)),
-  ownPool: (db: Db) => lowerAdapter(db).ownPool?.(lowerClient(db)),
+  pool: (db: Db) => lowerAdapter(db).pool?.(lowerClient(db)),
   driverOf: (db: Db) => lowerAdapter(db).driverOf(lowerClient(db)),
   query: (db: Db, sql, values) => lowerAdapter(db).query(lower(db), sql, values),
-  execute: (db: Db, sql) => lowerAdapter(db).execute?.(lower(db), sql) ?? lowerAdapter(db).query(lower(db), sql, []),
+  execute: (db: Db, sql) => queriesThrough(lowerAdapter(db), lower(db)).execute(sql),
   isTransaction: (db: Db) => managerOf(db).getContext(false) === db && lower(db) !== lowerClient(db),
-  async join(db: Db, scope) {
+  async lendTo(scope, db: Db) {
     guard(db);
-    const adapter = lowerAdapter(db);
-    await adapter.join(lowerClient(db), scope);
     // A replica would not have what the transaction wrote.
-    for (const replica of managerOf(db).driver.replicas.map(clientOf)) {
-      await adapter.join(replica, scope);
-      const pool = adapter.pool(replica) ?? adapter.ownPool?.(replica);
-      if (pool !== undefined) joinPool(scope, pool);
-    }
+    for (const client of [lowerClient(db), ...managerOf(db).driver.replicas.map(clientOf)])
+      await lowerAdapter(db).join?.(scope, client, {});
   },
-  own: {
-    connectionOf: (tx: Db) => lowerOwn(tx).connectionOf(lower(tx)),
-    sqlite: (tx: Db) => lowerOwn(tx).sqlite(lower(tx)),
-    beforeCommit: (tx: Db, check) => lowerOwn(tx).beforeCommit(lower(tx), check),
-  },
-};
+  connectionOf: (tx: Db) => lowerAdapter(tx).connectionOf(lower(tx)),
+  sqliteDriver: (tx: Db) => lowerAdapter(tx).sqliteDriver(lower(tx)),
+  beforeCommit: (tx: Db, check) => lowerAdapter(tx).beforeCommit(lower(tx), check),
+  checkSchemaTools: (db, schemas) => refuseDroppingOrm(db, adapter.driverOf(db) === 'sqlite', schemas),
+});
+
+/** @internal */
+export function mikroOrmAdapter(find: typeof findAdapter): Adapter {
+  findAdapter = find;
+  return adapter;
+}

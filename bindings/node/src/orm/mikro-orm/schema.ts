@@ -1,8 +1,5 @@
 // MikroORM's schema update, and the migrations that it generates, drop every table that no entity has.
 import { invalidArgument } from '../../foundation/errors.js';
-import { sqliteFileOf } from '../../foundation/sqlite-lock.js';
-import { dialectOf, libraryOf } from '../../client/adapters.js';
-import { isClient } from '../../nestjs/reachability.js';
 
 type Pattern = string | RegExp;
 
@@ -28,15 +25,11 @@ function missingSetting({ config }: Configured, onSqlite: boolean, schemas: stri
   return lists.map(([name]) => `${name}: [${schemas.map((schema) => `/^${schema}_/`).join(', ')}]`).join(', ');
 }
 
-/** @internal Throws if a MikroORM among `providers` would drop Trilha's `schemas` in the database at `url`. */
-export function refuseDroppingOrm(providers: unknown[], url: string, schemas: string[]): void {
-  const onSqlite = sqliteFileOf(url) !== undefined;
-  for (const client of providers.filter(isClient)) {
-    if (libraryOf(client) !== 'mikro-orm' || (dialectOf(client) === 'sqlite') !== onSqlite) continue;
-    const setting = missingSetting(client as Configured, onSqlite, schemas);
-    if (setting !== undefined)
-      throw invalidArgument(
-        `MikroORM's schema:update and migration:create would drop Trilha's tables, with the messages that wait in them: add schemaGenerator: { ${setting} } to its configuration`,
-      );
-  }
+/** @internal */
+export function refuseDroppingOrm(client: object, onSqlite: boolean, schemas: string[]): void {
+  const setting = missingSetting(client as Configured, onSqlite, schemas);
+  if (setting === undefined) return;
+  throw invalidArgument(
+    `MikroORM's schema:update and migration:create would drop Trilha's tables, with the messages that wait in them: add schemaGenerator: { ${setting} } to its configuration`,
+  );
 }

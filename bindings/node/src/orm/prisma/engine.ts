@@ -1,10 +1,11 @@
 // Joins a PrismaClient above its driver: its engine runs a query in the open transaction in place of none. That serves
 // SQLite, adapters other than that of `pg`, and a transaction that somebody else began.
 import { randomUUID } from 'node:crypto';
-import type { PrismaEngine, Row } from '../../client/adapters.js';
+import type { Row } from '../../transaction/connection.js';
 import { type Scope, frameOn } from '../../transaction/scope.js';
 import { type Call, type GuestConnection, SharedTransaction } from '../../transaction/shared-transaction.js';
 import { missingMember, wrapMethod } from '../../transaction/wrap-method.js';
+import type { PrismaEngine } from './objects.js';
 
 interface Query {
   action: string;
@@ -16,7 +17,8 @@ interface Itx {
   payload?: unknown;
 }
 
-interface Options {
+/** @internal */
+export interface RequestOptions {
   interactiveTransaction?: Itx;
   transaction?: { kind: string; options?: Partial<Itx> & { isolationLevel?: string } };
 }
@@ -31,7 +33,10 @@ interface EngineCall extends Call {
   send(itx?: Itx): Promise<unknown>;
 }
 
-type Request = (query: Query, options: Options) => Promise<{ data: { queryRaw: { columns: string[]; rows: [][] } } }>;
+type Request = (
+  query: Query,
+  options: RequestOptions,
+) => Promise<{ data: { queryRaw: { columns: string[]; rows: [][] } } }>;
 
 /** A transaction's id as the client knows it: the real one, or one that stands for a savepoint. */
 interface Route {
@@ -76,13 +81,13 @@ function hookRequests(engine: PrismaEngine, hooks: Hooks): void {
   const routeOf = (id: string | undefined): Pick<Route, 'run'> | undefined =>
     id === undefined ? newGuest(engine, hooks) : hooks.routes.get(id);
   wrapMethod(engine, 'request', (call, values) => {
-    const [query, options] = values as [Query, Options];
+    const [query, options] = values as [Query, RequestOptions];
     const send = async (itx = options.interactiveTransaction) =>
       call([query, { ...options, interactiveTransaction: itx }]);
     return routeOf(options.interactiveTransaction?.id)?.run({ ...describe(query), send }) ?? call();
   });
   wrapMethod(engine, 'requestBatch', (call, values) => {
-    const [queries, options] = values as [Query[], Options];
+    const [queries, options] = values as [Query[], RequestOptions];
     const { kind, options: given } = options.transaction ?? {};
     const route = routeOf(kind === 'itx' ? given?.id : undefined);
     if (route === undefined) return call();

@@ -1,11 +1,14 @@
 // A Prisma extension can move each query into a batch transaction of its own, as the usual one for row security does.
 // Inside transaction() those join. Inside Prisma's own transaction, the rows would commit without their message.
 import { TrilhaError } from '../../foundation/errors.js';
-import { type Connection, type PrismaExtensions, queriesOf } from '../../client/adapters.js';
+import { type Querier, queriesThrough } from '../../transaction/connection.js';
 import { staysInTransaction } from '../../transaction/dialects.js';
+import { type Prisma, type PrismaExtensions, extensionsOf } from './objects.js';
 
 const SPLIT =
   "a Prisma extension runs the queries of this transaction in transactions of their own, so a rollback would not undo them: use transaction() in place of Prisma's $transaction()";
+
+const EXTENDED: Querier = { query: (tx: Prisma, sql, values) => tx.$queryRawUnsafe(sql, ...values) };
 
 const harmless = new WeakSet<PrismaExtensions>();
 
@@ -20,14 +23,22 @@ function beginsTransactions(extensions: PrismaExtensions): boolean {
   return Array.isArray(callbacks) && callbacks.some((callback) => String(callback).includes('.$transaction('));
 }
 
-/** @internal Call it before a statement in a transaction that the client's other queries do not join. */
-export async function refuseSplitting(tx: object, { extensions, dialect }: Connection): Promise<void> {
-  if (extensions === undefined || dialect !== 'postgres' || harmless.has(extensions)) return;
+async function refuseIfSplit(tx: Prisma, extensions: PrismaExtensions): Promise<void> {
   // Two statements of a raw query show what such an extension does now.
   const splits = interceptsRawQueries(extensions)
-    ? !(await staysInTransaction(queriesOf(tx)))
+    ? !(await staysInTransaction(queriesThrough(EXTENDED, tx)))
     : beginsTransactions(extensions);
   if (splits) throw new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message: SPLIT });
   // The usual extension acts only while a tenant is set, so one result says nothing of the next.
   if (!beginsTransactions(extensions)) harmless.add(extensions);
 }
+
+/** @internal Call it on PostgreSQL, before a statement in a transaction that the client's other queries do not join. */
+export function refuseSplitting(tx: Prisma): Promise<void> | undefined {
+  const extensions = extensionsOf(tx);
+  return extensions === undefined || harmless.has(extensions) ? undefined : refuseIfSplit(tx, extensions);
+}
+
+/** @internal An extension could move Trilha's statements into transactions of their own. */
+export const withoutExtensions = (db: Prisma): Prisma =>
+  extensionsOf(db) && db._appliedParent ? withoutExtensions(db._appliedParent) : db;

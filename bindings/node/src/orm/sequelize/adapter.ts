@@ -1,14 +1,18 @@
 // The adapter of Sequelize 6. Trilha's statements go straight to the connection, past the application's hooks and log.
-import type { AmbientSource, FullAdapter } from '../adapter.js';
-import type { Row, Values, Work } from '../../client/adapters.js';
-import { type Borrowed, borrow, handleOf } from '../../driver/pg/own-pools.js';
-import { aroundOwnTransaction } from '../own-transactions.js';
 import type { PgPool } from '../../driver/pg/join.js';
 import type { PgConnection } from '../../driver/pg/lease.js';
-import { frameOn } from '../../transaction/scope.js';
+import { type Borrowed, borrow, handleOf } from '../../driver/pg/own-pools.js';
+import { pipelines } from '../../driver/pg/pipeline.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from '../../driver/sqlite/lease.js';
-import { afterCommit, scopeWatches } from '../../transaction/watch.js';
+import { ignore } from '../../foundation/errors.js';
+import type { Row, Values } from '../../transaction/connection.js';
+import { aroundOwnTransaction } from '../../transaction/nested.js';
+import type { Work } from '../../transaction/options.js';
+import { frameOn } from '../../transaction/scope.js';
+import { atRealCommit } from '../../transaction/watch.js';
 import { hookOnce, wrapMethod } from '../../transaction/wrap-method.js';
+import type { AmbientSource } from '../adapter.js';
+import { leasingAdapter } from '../leasing.js';
 
 interface Pool {
   release(connection: object): unknown;
@@ -54,7 +58,6 @@ type Database = Record<Method, (sql: string, values: unknown, done: Callback) =>
   serialize(work: () => void): void;
 };
 
-const ignore = (): void => undefined;
 const sources = new WeakMap<Sequelize, AmbientSource>();
 
 const isTransaction = (db: object): db is Transaction =>
@@ -64,12 +67,6 @@ const outermost = (tx: Transaction): Transaction => (tx.parent ? outermost(tx.pa
 const onSqlite = (db: Db): boolean => clientOf(db).getDialect() === 'sqlite';
 const keyOf = (db: Db): object | undefined =>
   isTransaction(db) && !db.finished && !outermost(db).finished ? outermost(db) : undefined;
-
-/** @internal A client or a transaction. */
-export function isSequelize(value: object): boolean {
-  const client = clientOf(value as Db) as Partial<Sequelize>;
-  return typeof client.getDialect === 'function' && client.connectionManager?.pool !== undefined;
-}
 
 /** The statement has the id of a new row, and the number of changed ones. */
 function send(
@@ -139,21 +136,19 @@ function hookPool(pool: Pool, handle: PgPool): void {
     });
 }
 
-function ownPool(db: Db): PgPool | undefined {
+function poolOf(db: Db): PgPool | undefined {
   const { pool, config } = clientOf(db).connectionManager;
   return onSqlite(db) ? undefined : handleOf(pool, config.pool.max, (handle) => hookPool(pool, handle));
 }
 
-/** Sequelize takes the end of a transaction that has joined another for a commit. */
 function deferCommitHooks(transactions: object): void {
   wrapMethod(transactions, 'afterCommit', (call, [hook]) => {
     if (typeof hook !== 'function') return call();
     const deferred = (tx: Transaction): unknown => {
-      const run = (): unknown => Reflect.apply(hook, tx, [tx]);
-      const { scope, inWork } = frameOn(tx.sequelize) ?? {};
+      const scope = frameOn(tx.sequelize)?.scope;
       // Sequelize also calls its hooks after a failed COMMIT, which an inbox's last statement can cause.
-      if (scope?.pipeline?.commitError !== undefined) return undefined;
-      return inWork && scope?.state === 'open' && scopeWatches.has(scope) ? afterCommit(scope.tx, run) : run();
+      if (scope && pipelines.get(scope)?.commitError !== undefined) return undefined;
+      return atRealCommit(tx.sequelize, () => Reflect.apply(hook, tx, [tx]));
     };
     return call([deferred]);
   });
@@ -161,7 +156,7 @@ function deferCommitHooks(transactions: object): void {
 
 function guard(db: Db): void {
   const client = clientOf(db);
-  ownPool(client);
+  poolOf(client);
   hookOnce(client, () => {
     const transactions = client.constructor.Transaction.prototype;
     hookOnce(transactions, () => deferCommitHooks(transactions));
@@ -173,25 +168,20 @@ function guard(db: Db): void {
   });
 }
 
-async function query(db: Db, sql: string, values: Values): Promise<Row[]> {
-  const run = async (connection: object): Promise<Row[]> =>
-    onSqlite(db)
-      ? await sqlite.query(connection, sql, values)
-      : ((await (connection as PgConnection).query(sql, values)) as { rows: Row[] }).rows;
+async function query(db: Db, sql: string, values: Values): Promise<unknown> {
+  const run = (connection: object): Promise<unknown> =>
+    onSqlite(db) ? sqlite.query(connection, sql, values) : (connection as PgConnection).query(sql, values);
   if (isTransaction(db)) return run(db.connection);
   const connection = await db.connectionManager.getConnection({});
   return run(connection).finally(() => db.connectionManager.releaseConnection(connection));
 }
 
-function ambientOf(db: Db): AmbientSource | undefined {
-  const client = clientOf(db);
-  const namespace = client.constructor._cls;
-  if (namespace === undefined || sources.has(client)) return sources.get(client);
+function sourceOf(client: Sequelize, namespace: Namespace): AmbientSource {
   function current(): Transaction | undefined {
-    const tx = namespace?.get('transaction');
+    const tx = namespace.get('transaction');
     return tx?.sequelize === client && keyOf(tx) !== undefined ? tx : undefined;
   }
-  const source: AmbientSource = {
+  return {
     get tx() {
       return current() ?? client;
     },
@@ -199,31 +189,29 @@ function ambientOf(db: Db): AmbientSource | undefined {
     withoutTransaction: (work) =>
       new Promise((resolve) => namespace.run(() => (namespace.set('transaction', null), resolve(work())))),
   };
-  sources.set(client, source);
-  return source;
 }
 
 /** @internal */
-export const sequelizeAdapter: FullAdapter = {
-  pool: () => undefined,
-  ownPool,
+export const sequelizeAdapter = leasingAdapter({
+  pool: poolOf,
   guard,
-  join: guard,
+  lendTo: (_scope, db: Db) => guard(db),
   query,
-  begin: (db: Sequelize, work, { isolationLevel } = {}) =>
+  begin: (db: Sequelize, work, { isolationLevel }) =>
     db.transaction(isolationLevel ? { isolationLevel: isolationLevel.toUpperCase() } : {}, work),
   rootOf: clientOf,
   driverOf: (db: Db) => clientOf(db).getDialect(),
   isTransaction,
   keyOf,
-  ambientOf,
-  own: {
-    connectionOf: (tx: Transaction) => Promise.resolve(tx.connection),
-    sqlite: () => sqlite,
-    beforeCommit(tx: Transaction, check) {
-      const root = outermost(tx);
-      const failed = (error: Error): Promise<never> => root.rollback().then(() => Promise.reject(error));
-      wrapMethod(root, 'commit', (call) => check().then(() => call(), failed));
-    },
+  ambientOf(db: Db) {
+    const namespace = clientOf(db).constructor._cls;
+    return namespace && sources.getOrInsertComputed(clientOf(db), (client) => sourceOf(client, namespace));
   },
-};
+  connectionOf: (tx: Transaction) => Promise.resolve(tx.connection),
+  sqliteDriver: () => sqlite,
+  beforeCommit(tx: Transaction, check) {
+    const root = outermost(tx);
+    const failed = (error: Error): Promise<never> => root.rollback().then(() => Promise.reject(error));
+    wrapMethod(root, 'commit', (call) => check().then(() => call(), failed));
+  },
+});

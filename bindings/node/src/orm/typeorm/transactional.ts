@@ -1,9 +1,20 @@
-// Delays runOnTransactionCommit() and its siblings of typeorm-transactional, which takes the end of a savepoint for a commit.
+// The ambient transactions of typeorm-transactional.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
-import { TrilhaError } from '../../foundation/errors.js';
+import { TrilhaError, invalidArgument } from '../../foundation/errors.js';
 import { setImmediate } from '../../foundation/timers.js';
-import { type Frame, outsideTransactions } from '../../transaction/scope.js';
+import { partsAround } from '../../transaction/guest.js';
+import { type Scope, frameOn, leaveTransactions, outsideTransactions, workingScope } from '../../transaction/scope.js';
+import { wrapIfPresent } from '../../transaction/wrap-method.js';
+import type { AmbientSource } from '../adapter.js';
+import type { DataSource } from './objects.js';
+
+interface Library {
+  getDataSourceByName(name: string | undefined): unknown;
+  runInTransaction(work: unknown, options: object): Promise<unknown>;
+}
+
+const sources = new WeakMap<DataSource, AmbientSource>();
 
 /** Undefined if the library is bundled. */
 function currentHooks(): EventEmitter | undefined {
@@ -14,9 +25,9 @@ function currentHooks(): EventEmitter | undefined {
   }
 }
 
-/** @internal `savepoint` is the library's transaction inside `frame`. If it succeeds, its hooks wait for the real outcome. */
-export async function withHooksAtEnd({ scope, parts = [] }: Frame, savepoint: () => unknown): Promise<unknown> {
-  const hooks = currentHooks();
+/** The library takes the end of its `savepoint` for a commit. runOnTransactionCommit() and its siblings wait for the real outcome. */
+async function withHooksAtEnd(scope: Scope, savepoint: () => unknown): Promise<unknown> {
+  const [hooks, parts] = [currentHooks(), partsAround(scope)];
   const result = await savepoint();
   if (hooks === undefined || hooks.eventNames().length === 0) return result;
   const [onCommit, onRollback, onEnd] = ['commit', 'rollback', 'end'].map((name) => hooks.listeners(name));
@@ -29,4 +40,44 @@ export async function withHooksAtEnd({ scope, parts = [] }: Frame, savepoint: ()
   }
   void scope.ended.then(() => outsideTransactions(() => setImmediate(emit)));
   return result;
+}
+
+function withoutTransaction(source: DataSource, work: () => Promise<unknown>): Promise<unknown> {
+  const connectionName = Reflect.get(source, '@transactional/data-source') as string | undefined;
+  let library: Library | undefined;
+  try {
+    library = createRequire(__filename)('typeorm-transactional') as Library;
+    if (library.getDataSourceByName(connectionName) !== source) library = undefined;
+  } catch {
+    library = undefined;
+  }
+  if (library) return library.runInTransaction(work, { connectionName, propagation: 'NOT_SUPPORTED' });
+  const message =
+    'allowSeparateCommit() cannot leave this transaction, because typeorm-transactional is bundled: keep that package external, or use its Propagation.REQUIRES_NEW';
+  return Promise.reject(invalidArgument(message));
+}
+
+function follow(source: DataSource): AmbientSource {
+  const isTransactionActive = (): boolean => source.manager.queryRunner?.isTransactionActive === true;
+  wrapIfPresent(source, 'transaction', (call, values) => {
+    // This name is in the callback that typeorm-transactional passes.
+    if (!frameOn(source.driver) || !String(values.at(-1)).includes('setEntityManagerByDataSourceName')) return call();
+    // It begins a second transaction only for a propagation mode that asks for a commit of its own.
+    if (isTransactionActive()) return leaveTransactions(call, source.driver);
+    const scope = workingScope(source.driver);
+    return scope ? withHooksAtEnd(scope, call) : call();
+  });
+  return {
+    get tx() {
+      return source.manager;
+    },
+    isTransactionActive,
+    withoutTransaction: (work) => withoutTransaction(source, work),
+  };
+}
+
+/** @internal The library turns the `manager` of its DataSource into a getter. */
+export function transactionalSourceOf(source: DataSource): AmbientSource | undefined {
+  const isPatched = 'createQueryRunner' in source && Object.getOwnPropertyDescriptor(source, 'manager')?.get;
+  return isPatched ? sources.getOrInsertComputed(source, follow) : undefined;
 }

@@ -1,0 +1,12 @@
+export * from './index.js';
+export { TrilhaConsoleModule } from './nestjs/console.module.js';
+export type { ConsoleAccess, ConsoleOptions } from './console/options.js';
+export type { ConsoleOutbox } from './relay/outboxes.js';
+export { Consume, type ConsumeOptions, type HandlerDecorator, Subscribe } from './nestjs/decorators.js';
+export { EventBusController, EventBusOperatorModule } from './nestjs/event-bus.controller.js';
+export { EventBusHealthIndicator } from './nestjs/event-bus.health.js';
+export { EVENT_BUS_OPTIONS, EventBusModule } from './nestjs/event-bus.module.js';
+export { EventBusService } from './nestjs/event-bus.service.js';
+export { TrilhaExceptionFilter } from './nestjs/exception.filter.js';
+export { PapelOperadorGuard } from './nestjs/operator.guard.js';
+export type { OperatorJwtOptions, OperatorOptions } from './nestjs/operator.options.js';
