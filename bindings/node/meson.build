@@ -54,6 +54,7 @@ if get_option('tests')
     ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['publishing', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['inbox', ['postgresql'], ['node', 'processes']],
+    ['loading', ['postgresql'], ['node', 'processes']],
     ['backlog', ['postgresql'], ['node', 'processes']],
     ['conflicts', ['postgresql'], ['node', 'processes']],
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],

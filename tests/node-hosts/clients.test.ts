@@ -68,6 +68,44 @@ for (const store of STORES) {
     await shop.has('own', 0, 3);
   });
 
+  test(`${store}: TypeORM's afterTransactionCommit of a joined save waits for the real commit`, async (t) => {
+    const shop = await Shop.open(t, store);
+    const db = await shop.typeorm();
+    const notes = new Map<object, string>();
+    const seen: unknown[] = [];
+    db.subscribers.push({
+      afterInsert: ({ queryRunner, entity }) => void notes.set(queryRunner, entity.note),
+      async afterTransactionCommit({ queryRunner, manager }) {
+        const note = notes.get(queryRunner);
+        if (!notes.delete(queryRunner)) return;
+        seen.push([
+          note,
+          queryRunner.data.by,
+          await manager.countBy('effect', { note }),
+          (await shop.count(note)).rows,
+        ]);
+      },
+    });
+    const save = (note: string) => db.getRepository('effect').save({ note }, { data: { by: 'ana' } });
+    await assert.rejects(
+      transaction(db, () => save('undone').then(undo)),
+      /undone/,
+    );
+    await transaction(db, async () => {
+      await assert.rejects(
+        transaction(db, () => save('nested').then(undo)),
+        /undone/,
+      );
+      await save('kept');
+      assert.deepEqual(seen, []);
+    });
+    await save('alone');
+    assert.deepEqual(seen, [
+      ['kept', 'ana', 1, 1],
+      ['alone', 'ana', 1, 1],
+    ]);
+  });
+
   test(`${store}: Drizzle keeps work together, and other requests' writes survive a rollback`, async (t) => {
     const shop = await Shop.open(t, store);
     const db = shop.file ? drizzleSqlite({ client: new Database(shop.file) }) : drizzle({ client: shop.pool });
@@ -89,6 +127,16 @@ test("pg keeps work together, and an application's wrapper of its client still e
   const query = shop.pool.query.bind(shop.pool);
   await assert.rejects(transaction({ query }, ignore), /a function \(sql, values\)/);
   await assert.rejects(transaction({ query, on: ignore, off: ignore }, ignore), /pass the Pool of pg itself/);
+});
+
+test('unawaited nested transactions that await each other fail with their parent, and do not hang', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const parent = transaction(shop.pool, () => {
+    const first = transaction(shop.pool, (tx) => shop.outbox.enqueue(tx, message('k')));
+    transaction(shop.pool, () => first).catch(ignore);
+  });
+  await assert.rejects(parent, { code: 'TRANSACTION_DEADLOCK' });
+  await shop.has('k', 0, 0);
 });
 
 test('a client of another database is refused by name', async () => {

@@ -1,6 +1,7 @@
 // The clients that are tested in one version only.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readReplicas } from '@prisma/extension-read-replicas';
 import { drizzle } from 'drizzle-orm/postgres-js';
 import postgres from 'postgres';
 import { createPool, sql } from 'slonik';
@@ -25,6 +26,24 @@ async function worksInOwnTransaction(shop: Shop, run: (work: (tx: object) => Pro
   );
   await shop.has('own', 0, 1);
 }
+
+test("Prisma's client with read replicas is refused, unless joining is off, and its primary joins", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const primary = shop.prisma();
+  const db = primary.$extends(readReplicas({ replicas: [shop.prisma()] }));
+  await assert.rejects(
+    transaction(db, () => assert.fail('it ran')),
+    /pass its primary.*join: false/,
+  );
+  const place = async (on, tx): Promise<number> => {
+    await on.effect.create({ data: { note: 'k' } });
+    await shop.outbox.enqueue(tx, message('k'));
+    return await on.effect.count();
+  };
+  assert.equal(await transaction(db, (tx) => place(tx, tx), { join: false }), 1);
+  assert.equal(await transaction(primary, (tx) => place(primary, tx)), 2);
+  await shop.has('k', 2, 2);
+});
 
 test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
   const shop = await Shop.open(t, 'postgresql');

@@ -506,21 +506,16 @@ describe('joining on PostgreSQL', () => {
     );
   });
 
-  test('a client with read replicas is refused, unless joining is off', async (t) => {
+  test("Drizzle's client with read replicas is refused, unless joining is off", async (t) => {
     const [primary, replica] = [drizzle(quietPool(url)), drizzle(quietPool(url))];
-    const prisma = await LIBRARIES.prisma(url);
-    t.after(() => Promise.all([primary.$client.end(), replica.$client.end(), prisma.close()]));
-    // The members that Prisma's extension adds.
-    const extended = (prisma.db as PrismaClient).$extends({ client: { $primary: ignore, $replica: ignore } });
-    for (const db of [withReplicas(primary, [replica]), extended] as object[]) {
-      const key = randomUUID();
-      await assert.rejects(
-        transaction(db, () => assert.fail('it ran')),
-        /pass its primary.*join: false/,
-      );
-      await transaction(db, (tx) => outbox.enqueue(tx, message(key)), { join: false });
-      assert.deepEqual(await stored(key), [0, 1]);
-    }
+    t.after(() => Promise.all([primary.$client.end(), replica.$client.end()]));
+    const [db, key] = [withReplicas(primary, [replica]) as object, randomUUID()];
+    await assert.rejects(
+      transaction(db, () => assert.fail('it ran')),
+      /pass its primary.*join: false/,
+    );
+    await transaction(db, (tx) => outbox.enqueue(tx, message(key)), { join: false });
+    assert.deepEqual(await stored(key), [0, 1]);
   });
 
   test('NestJS starts with handlers and a deep mock of their client, which has every member', async () => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { Inbox, type Outbox, type OutboxMessage, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 
@@ -169,6 +170,37 @@ export function testJoining(site: () => Site, abilities: Abilities): void {
     await assert.rejects(failing, /undone/);
     await Promise.all(unawaited);
     assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  it("a nested transaction that outlasts its parent's work gets the parent's outcome", async (site, key) => {
+    const { db, insert, stored } = site;
+    const nested = (end: () => void = ignore) =>
+      transaction(db, () =>
+        sleep(1)
+          .then(() => insert(db, key))
+          .then(end),
+      );
+    let late!: Promise<unknown>;
+    const failing = transaction(db, () => {
+      late = nested();
+      void nested(); // its rejection must not end the process
+      undo();
+    });
+    await assert.rejects(failing, /undone/);
+    await assert.rejects(late, failure('TRANSACTION_ABORTED|NOT_IN_TRANSACTION'));
+    assert.deepEqual(await stored(key), [0, 0]);
+    const order: string[] = [];
+    await transaction(db, () => {
+      late = Promise.all([nested().then(() => order.push('first resolved')), nested(() => order.push('second ran'))]);
+    });
+    await late;
+    assert.deepEqual(
+      [order, await stored(key)],
+      [
+        ['second ran', 'first resolved'],
+        [2, 0],
+      ],
+    );
   });
 
   it('after the commit tx refuses, and the client is on its own', async ({ db, insert, stored }, key) => {

@@ -36,12 +36,11 @@ function start(words: string[]): ChildProcess {
   }
 }
 
-/** A package with Windows starts from Node on every system. Since 22.15, Node can become the program as a shell does. */
+/** A package with Windows starts from Node on every system. Node can become the program as a shell does. */
 function becomeProgram(words: string[]): void {
   if (onWindows || !existsSync(join(__dirname, '../../prebuilds/win-x64'))) return;
-  const { execve } = process as { execve?: (path: string, words: string[], env: NodeJS.ProcessEnv) => never };
   const path = findProgram();
-  execve?.(path, [path, ...words], process.env);
+  process.execve?.(path, [path, ...words], process.env);
 }
 
 /** Runs the program, as a child if it must, and ends as it does. */

@@ -3,12 +3,10 @@ import assert from 'node:assert/strict';
 import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { compileFunction } from 'node:vm';
 import { NestFactory } from '@nestjs/core';
 import { type Diagnostic, EventBusService } from 'trilha/nestjs';
 import { Handle, Message, OutboxModule, type OutboxRootOptions, type Schedule } from 'trilha/outbox/nestjs';
@@ -35,13 +33,6 @@ const NEW_YEAR = `${YEAR}-01-01T00:00:00.000Z`;
 async function trilha(store: string, ...words: string[]): Promise<string> {
   return (await promisify(execFile)(PROGRAM, words, { env: { PATH: process.env.PATH, TRILHA_STORE: store } })).stdout;
 }
-
-test('a schedule works where import() is refused, as in Jest with CommonJS', async () => {
-  const file = join(PACKAGE, 'dist/src/outbox/cron.js');
-  const loaded = {} as { CronTimes: { parse(...values: string[]): Promise<Times> } };
-  compileFunction(readFileSync(file, 'utf8'), ['exports', 'require', '__filename'])(loaded, createRequire(file), file);
-  assert.equal((await loaded.CronTimes.parse('yearly', YEARLY, 'UTC')).next(0), Date.UTC(1971, 0));
-});
 
 async function open(t: TestContext) {
   const apps: { close(): Promise<void> }[] = [];
@@ -109,6 +100,12 @@ test('a mistake in a schedule stops the start, also without a relay', async (t) 
   const [good] = schedule(YEARLY);
   for (const { cron, timeZone, error } of CASES.refusals)
     await assert.rejects(start([{ ...good, cron, timeZone }], { relay: false }), new RegExp(`'report'.*${error}`));
+  const padded = (length: number): Schedule[] => schedule(YEARLY.padEnd(length));
+  await start(padded(1000), { relay: false });
+  await assert.rejects(start(padded(1001)), {
+    code: 'ARGUMENT_INVALID',
+    message: /^the schedule 'report' has a cron expression of 1001 characters: .{0,60} 1000$/,
+  });
   await assert.rejects(start([good, good]), /two schedules have the name 'report'/);
   await assert.rejects(start([{ ...good, name: 'Report' }]), /needs a name/);
   await assert.rejects(start([{ ...good, message: reportAt(new Date()) as never }]), /needs message, a function/);

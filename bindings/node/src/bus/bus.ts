@@ -29,7 +29,7 @@ import { Metrics, type MetricsOptions } from '../health/metrics.js';
 import { type ConsumerOptions, RunningConsumer } from '../log/consumer.js';
 import { KafkaSubscriptions } from '../log/kafka.js';
 import { type ReplayOptions, replayEvents } from '../log/replay.js';
-import { type SearchOptions, type SearchPage, searchEvents } from '../log/search.js';
+import { EVENT_FILTERS, type SearchOptions, type SearchPage, searchEvents } from '../log/search.js';
 import {
   type EraseSubjectOptions,
   type ExportSubjectOptions,
@@ -72,17 +72,7 @@ const KAFKA_JOIN_WAIT_MS = 10_000;
 const CONSUMER_START_WAIT_MS = 10_000;
 
 const AUDITED: OptionNames<Audited> = { user: true, reason: true };
-const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
-  tipo: true,
-  origem: true,
-  correlacao_id: true,
-  timestamp_inicio: true,
-  timestamp_fim: true,
-  sequence_inicio: true,
-  sequence_fim: true,
-  limite: true,
-  deslocamento: true,
-};
+const QUERY_FILTERS: OptionNames<ConsultarEventosDto> = { ...EVENT_FILTERS, deslocamento: true };
 const DEAD_LETTER_FILTERS: OptionNames<DeadLetterFilter> = {
   colonia: true,
   tipo: true,
@@ -236,7 +226,7 @@ export class EventBus {
   async consultarEventos(filtros: ConsultarEventosDto = {}): Promise<ResultadoPaginado<EventoConsultado>> {
     if (Object.hasOwn(filtros ?? {}, 'tenant_id'))
       throw invalidArgument('consultarEventos has no filter tenant_id: use searchEvents({ tenant_id, where: {} })');
-    refuseUnknownOptions('consultarEventos', filtros, EVENT_FILTERS);
+    refuseUnknownOptions('consultarEventos', filtros, QUERY_FILTERS);
     refuseIgnoredValues('consultarEventos', filtros);
     for (const name of ['limite', 'sequence_fim'] as const) {
       // To C, 0 means that the filter is absent.

@@ -60,10 +60,9 @@ export async function restartAfterFailures(
       if (failed.stopping || session.closing) return;
     }
     startedAt = now();
-    const again = await optionsOfRestart(bus, options).catch(({ code, message: cause }: TrilhaError) => {
-      const message = `${failed.name} cannot start again: ${cause}`;
-      session.log({ level: 'error', name: 'worker.failed', message, fields: { code } });
-    });
+    const again = await optionsOfRestart(bus, options).catch((error: TrilhaError) =>
+      session.logWorkerFailure(`${failed.name} cannot start again`, error),
+    );
     if (again === undefined || failed.stopping) continue;
     current = new RunningConsumer(session, again);
     workers.add(current);

@@ -35,13 +35,7 @@ export class Workers {
     try {
       return this.track(start());
     } catch (error) {
-      const { code, message } = (this.kafkaFailure = error as TrilhaError);
-      this.session.log({
-        level: 'error',
-        name: 'worker.failed',
-        message: `Kafka cannot be used: ${message}`,
-        fields: { code },
-      });
+      this.session.logWorkerFailure('Kafka cannot be used', (this.kafkaFailure = error as TrilhaError));
       return undefined;
     }
   }

@@ -8,8 +8,9 @@ import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js
 import { completeQueries, completionOf } from '../handlers/completion.js';
 import { awaitEndOfLeft } from '../transaction/deadlock.js';
 import { inDialect } from '../transaction/dialects.js';
+import { partsAround } from '../transaction/guest.js';
 import { requireLevel } from '../transaction/isolation.js';
-import { inSavepoint } from '../transaction/nested.js';
+import { inSavepoint, requireParent } from '../transaction/nested.js';
 import type { TransactionOptions, Work } from '../transaction/options.js';
 import { type IsolationRule, Scope, endedError, enter, frameOn } from '../transaction/scope.js';
 import { StandbyWait } from '../transaction/standby.js';
@@ -113,7 +114,8 @@ function warn(error: unknown): void {
  * adaptClient(), or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
  * What `work` runs on that client or its repositories joins the transaction, unless it is in allowSeparateCommit() or `join` is false.
  *
- * Inside another transaction() it is a savepoint, under that one's time limit and `onAfterCommitError`. Inside an ambient transaction it joins that, which cannot commit if
+ * Inside another transaction() it is a savepoint, under that one's time limit and `onAfterCommitError`. If it outlasts
+ * that one's work, it settles with that one's outcome. Inside an ambient transaction it joins that, which cannot commit if
  * `work` fails. With a TransactionRunner in place of the client, it begins an ambient transaction.
  *
  * It waits for enqueues that `work` did not await, and for an array of queries that `work` returns. It rejects with TRANSACTION_ABORTED if a failure was caught without
@@ -125,7 +127,10 @@ export function transaction<D extends object, R>(
   work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
-  return mocks.transaction?.(db, work) ?? runTransaction(db, work, options);
+  // The parent reports its own failure, so a call that nobody awaits must not end the process with it.
+  const undone = (): void => void result.catch(ignore);
+  const result: Promise<R> = mocks.transaction?.(db, work) ?? runTransaction(db, work, options, undefined, undone);
+  return result;
 }
 
 /**
@@ -200,12 +205,13 @@ export function outerScope(client: object): Scope | undefined {
   return frame?.inWork ? frame.scope : undefined;
 }
 
-/** @internal */
+/** @internal `onUndone` is called before it rejects only because the transaction around it has failed. */
 export async function runTransaction<D extends object, R>(
   db: D,
   typedWork: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
   attempt?: Attempt,
+  onUndone = ignore,
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, TRANSACTION_OPTIONS);
   checkBegin(db, options);
@@ -218,7 +224,7 @@ export async function runTransaction<D extends object, R>(
     await scope.ended;
     // The slow branch of a failed transaction begins no other.
     if (scope.matters) throw endedError();
-    return await runTransaction(db, typedWork, options, attempt);
+    return await runTransaction(db, typedWork, options, attempt, onUndone);
   }
   const ambient = isTransaction(client) ? client : ambientTransaction(rootOf(client));
   const open = ambient ?? scope?.tx;
@@ -238,9 +244,14 @@ export async function runTransaction<D extends object, R>(
   const adapter = adapterOf(client);
   const differs = isRunner(db) || adapter !== adapterOf(scope.tx) || adapter.hasOtherPlugins?.(client, scope.tx);
   const needsOwnTx = adapter.flush !== undefined || (ambient === undefined && differs);
-  return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)), {
+  const result = await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)), {
     flush: adapterOf(open).flush && (() => flush(open)),
   });
+  await requireParent(scope, partsAround(scope)).catch((error: unknown) => {
+    onUndone();
+    throw error;
+  });
+  return result;
 }
 
 /** @internal */

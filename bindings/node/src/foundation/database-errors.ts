@@ -27,6 +27,12 @@ const ABORTED = 'an earlier statement of this transaction failed and its error w
 const NO_OUTBOX =
   "; if the outbox is missing from this transaction's database, create it with bus.installOutbox(), or give OutboxModule that url";
 
+/** By the code of a library that refuses a statement itself. */
+const ENDED = new Map<unknown, string>([
+  ['TRANSACTION_CLOSED', 'the transaction has ended'],
+  ['P2028', "Prisma's transaction has ended, timed out or could not start (P2028)"],
+]);
+
 const matches = (pattern: string, text: string): boolean => new RegExp(pattern).test(text);
 
 function layers(error: unknown): Wrapped[] {
@@ -136,19 +142,9 @@ export function databaseError(what: string, error: unknown): TrilhaError {
   if (server === undefined) {
     const all = layers(error);
     const reason = all.map(({ code }) => code).find((code) => typeof code === 'string') ?? all[0]?.name;
-    if (reason === 'TRANSACTION_CLOSED')
-      return new TrilhaError({
-        code: 'NOT_IN_TRANSACTION',
-        kind: 'usage',
-        message: `${what} failed: the transaction has ended`,
-      });
-    if (reason === 'P2028') {
-      return new TrilhaError({
-        code: 'NOT_IN_TRANSACTION',
-        kind: 'usage',
-        message: `${what} failed: Prisma's transaction has ended, timed out or could not start (P2028)`,
-      });
-    }
+    const ended = ENDED.get(reason);
+    if (ended !== undefined)
+      return new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message: `${what} failed: ${ended}` });
     const retriable =
       /^(ECONN|EPIPE|ETIMEDOUT|P10|P2024)/.test(String(reason)) ||
       all.some(({ message }) => /^Connection terminated/.test(String(message)));

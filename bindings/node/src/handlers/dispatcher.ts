@@ -61,6 +61,8 @@ interface Queue {
   closed: boolean;
 }
 
+const newQueue = (): Queue => ({ first: undefined, last: undefined, running: undefined, closed: false });
+
 function callHandler({ subject: { handler, value }, delivery }: Task): unknown {
   return completionOf(handler(value as never, delivery), delivery);
 }
@@ -128,10 +130,7 @@ export class Dispatcher {
     delivery: RunningDelivery,
     publisher?: AsyncResource,
   ): void {
-    let queue = this.#queues.get(queueNumber);
-    if (queue === undefined && queueNumber !== 0) {
-      this.#queues.set(queueNumber, (queue = { first: undefined, last: undefined, running: undefined, closed: false }));
-    }
+    const queue = queueNumber === 0 ? undefined : this.#queues.getOrInsertComputed(queueNumber, newQueue);
     const hook = this.#owner.aroundDelivery;
     const task: Task = {
       id,

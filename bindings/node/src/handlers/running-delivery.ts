@@ -68,12 +68,8 @@ export class RunningDelivery implements Delivery {
   readonly #owner: DeliveryOwner;
   readonly #id: number;
   readonly #depth: number;
-  readonly #outboxKey: string | undefined;
-  readonly #declaredName: string | undefined;
-  readonly #elsewhere: readonly string[] | undefined;
-  readonly #source: string | undefined;
-  readonly #failedBefore: boolean;
-  readonly #message: MessageNames | undefined;
+  /** Only of an outbox message. */
+  readonly #relayed: Subject | undefined;
   readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
   #abortReason: TrilhaError | undefined;
@@ -108,12 +104,7 @@ export class RunningDelivery implements Delivery {
     this.#owner = owner;
     this.#id = id;
     this.#depth = depth;
-    this.#outboxKey = subject.outboxKey;
-    this.#declaredName = subject.declaredName;
-    this.#elsewhere = subject.elsewhere;
-    this.#source = subject.source;
-    this.#failedBefore = subject.failedBefore === true;
-    this.#message = subject.outboxKey === undefined ? undefined : (subject.value as MessageNames);
+    this.#relayed = subject.outboxKey === undefined ? undefined : subject;
     this.#handler = this.#firstHandler = subject.handler;
   }
 
@@ -138,27 +129,27 @@ export class RunningDelivery implements Delivery {
 
   /** It may hold a password, so it is no property that an inspection would print. */
   get outboxKey(): string | undefined {
-    return this.#outboxKey;
+    return this.#relayed?.outboxKey;
   }
 
   /** @internal */
   get declaredName(): string {
-    return this.#declaredName ?? this.colonia;
+    return this.#relayed?.declaredName ?? this.colonia;
   }
 
   /** @internal Whether the handler of this move gets the message at another destination. */
   runsElsewhere(move: string | null): boolean {
-    return move !== null && this.#elsewhere?.includes(move) === true;
+    return move !== null && this.#relayed?.elsewhere?.includes(move) === true;
   }
 
   /** @internal With this, an inbox refuses the message if a failover has lost it. */
   sourceOf(messageId: unknown): string | undefined {
-    return messageId === this.event_id ? this.#source : undefined;
+    return messageId === this.event_id ? this.#relayed?.source : undefined;
   }
 
   /** @internal Whether an earlier call of this message, or one at another destination, may be running. */
   get mayOverlap(): boolean {
-    return this.attempt > 1 || this.#failedBefore || this.#elsewhere !== undefined;
+    return this.attempt > 1 || this.#relayed?.failedBefore === true || this.#relayed?.elsewhere !== undefined;
   }
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */
@@ -237,7 +228,7 @@ export class RunningDelivery implements Delivery {
     // The relay reports a failover, and delivers the message again.
     const isVoid = thrown instanceof TrilhaError && thrown.code === 'SERVER_CHANGED';
     if (!this.#reported && !isAbort && !isVoid)
-      this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
+      this.#owner.failures.report(thrown, this, this.handlerName, this.#relayed?.value as MessageNames);
     this.#reported = true;
   }
 
@@ -260,7 +251,7 @@ export class RunningDelivery implements Delivery {
     const error = new TrilhaError({ code: 'HANDLER_TIMED_OUT', kind: 'timeout', message });
     this.#failure ??= { error, handler: this.handlerName };
     this.abort(error);
-    this.#owner.failures.reportTimeout(error, this, this.handlerName, this.#message);
+    this.#owner.failures.reportTimeout(error, this, this.handlerName, this.#relayed?.value as MessageNames);
     return error;
   }
 

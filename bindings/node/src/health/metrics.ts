@@ -117,8 +117,7 @@ export class Metrics {
   /** Scrapes that overlap share one call, so they do not pile up on a database that hangs. */
   #read<T>(subject: string, job: string, options: object): Promise<T | undefined> {
     const key = JSON.stringify([job, options]);
-    const reading =
-      this.#reading.get(key) ??
+    return this.#reading.getOrInsertComputed(key, () =>
       this.#session
         .job(job, options)
         .catch(({ code }: TrilhaError) => {
@@ -126,8 +125,7 @@ export class Metrics {
           const advice = code === 'STORE_DENIED' ? '; grant the login the duty reader' : '';
           this.#session.warnOnce('metrics.unreadable', `the metrics of ${subject} cannot be read: ${code}${advice}`);
         })
-        .finally(() => this.#reading.delete(key));
-    this.#reading.set(key, reading);
-    return reading as Promise<T | undefined>;
+        .finally(() => this.#reading.delete(key)),
+    ) as Promise<T | undefined>;
   }
 }

@@ -83,10 +83,7 @@ export class Samples<S, R> {
   }
 
   #sampleOf(subject: S): Sample<S, R> {
-    const key = JSON.stringify(subject);
-    const sample = this.#samples.get(key) ?? new Sample<S, R>(subject);
-    this.#samples.set(key, sample);
-    return sample;
+    return this.#samples.getOrInsertComputed(JSON.stringify(subject), () => new Sample<S, R>(subject));
   }
 
   async #run(sample: Sample<S, R>): Promise<void> {

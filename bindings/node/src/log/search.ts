@@ -46,20 +46,24 @@ export interface SearchPage {
   notice: string | null;
 }
 
-const OPTIONS: OptionNames<SearchOptions> = {
-  where: true,
+/** @internal A query and a search both take these. */
+export const EVENT_FILTERS: OptionNames<Omit<ConsultarEventosDto, 'deslocamento'>> = {
   tipo: true,
   origem: true,
   correlacao_id: true,
-  tenant_id: true,
-  aggregate_type: true,
-  aggregate_key: true,
   timestamp_inicio: true,
   timestamp_fim: true,
   sequence_inicio: true,
   sequence_fim: true,
-  apos: true,
   limite: true,
+};
+const OPTIONS: OptionNames<SearchOptions> = {
+  where: true,
+  ...EVENT_FILTERS,
+  tenant_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  apos: true,
   newestFirst: true,
   timeoutMs: true,
   allowHashed: true,

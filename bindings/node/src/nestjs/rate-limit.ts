@@ -26,8 +26,7 @@ export class RateLimit {
       if (endsAt > now && this.#windows.size <= CLIENTS_MAX) break;
       this.#windows.delete(other);
     }
-    const window = this.#windows.get(client) ?? { endsAt: now + WINDOW_MS, count: 0 };
-    this.#windows.set(client, window);
+    const window = this.#windows.getOrInsert(client, { endsAt: now + WINDOW_MS, count: 0 });
     if (++window.count <= this.#perMinute) return;
     response.header('Retry-After', String(Math.ceil((window.endsAt - now) / 1000)));
     throw new HttpException('Too Many Requests', HttpStatus.TOO_MANY_REQUESTS);

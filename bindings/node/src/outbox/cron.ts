@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 
 const DAY_MS = 86_400_000;
+const CRON_CHARACTERS_MAX = 1000;
 const VALUE = String.raw`(\d{1,2}|[A-Z]{3})`;
 const ITEM = String.raw`${VALUE}(-${VALUE}(/\d+)?)?`;
 const FIELD = String.raw`\*(/\d+)?|${ITEM}(,${ITEM})*`;
@@ -60,6 +61,10 @@ export class CronTimes {
 
   /** `name` is for the errors. */
   static async parse(name: string, cron: unknown, timeZone: unknown): Promise<CronTimes> {
+    if (typeof cron === 'string' && cron.length > CRON_CHARACTERS_MAX)
+      throw invalidArgument(
+        `the schedule '${name}' has a cron expression of ${cron.length} characters: use ranges and steps to keep it within ${CRON_CHARACTERS_MAX}`,
+      );
     const refuse = (why: string): TrilhaError =>
       invalidArgument(`the schedule '${name}' has the cron expression '${String(cron)}', ${why}`);
     const format = formatOf(timeZone);

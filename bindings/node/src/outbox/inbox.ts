@@ -180,10 +180,8 @@ function failureOfShortcut({ shortcut, pipeline: { endingFailure } }: Try, error
 const processing = new WeakMap<object, Map<string, HandlerTransactions>>();
 
 function transactionsOf(db: object, name: string): HandlerTransactions {
-  const byName = processing.get(db) ?? new Map<string, HandlerTransactions>();
-  const transactions = byName.get(name) ?? new HandlerTransactions(`the effect of the inbox ${name}`);
-  processing.set(db, byName.set(name, transactions));
-  return transactions;
+  const byName = processing.getOrInsertComputed(db, () => new Map());
+  return byName.getOrInsertComputed(name, () => new HandlerTransactions(`the effect of the inbox ${name}`));
 }
 
 /** Records each message in the transaction of its effect, so that the effect happens once. */

@@ -2,12 +2,12 @@
 import { randomUUID } from 'node:crypto';
 import type { PublicarEventoDto } from '../foundation/dto.js';
 import { type ErrorDetails, TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
+import { refuseUnknownOptions } from '../foundation/options.js';
 import { now } from '../foundation/timers.js';
 import { currentDelivery } from '../handlers/delivery.js';
 import type { OutboxLocation } from '../relay/relay.js';
 import { type Route, storedRoutes, takes } from '../relay/routes.js';
-import type { Session } from '../session/session.js';
+import { COMMON_EVENT_MEMBERS, type Session } from '../session/session.js';
 import type { OutboxMessage } from './outbox.js';
 
 /** The members of publicar(). The outbox sets `aggregate_sequence`, and carries no `tracestate`. */
@@ -25,25 +25,9 @@ export interface EnqueuedEvent {
 }
 
 const ROUTES_VALID_MS = 10_000;
-const MEMBERS: OptionNames<OutboxEvent> = {
-  tipo: true,
-  origem: true,
-  payload: true,
-  event_id: true,
-  versao_schema: true,
-  timestamp: true,
-  correlacao_id: true,
-  tenant_id: true,
-  company_id: true,
-  aggregate_type: true,
-  aggregate_key: true,
-  causation_id: true,
-  traceparent: true,
-};
-
 /** @internal A message needs an aggregate. Without one, the correlation id orders it, as it does for a consumer. */
 export function messageOf(event: OutboxEvent): OutboxMessage {
-  refuseUnknownOptions("an outbox's event", event, MEMBERS);
+  refuseUnknownOptions("an outbox's event", event, COMMON_EVENT_MEMBERS);
   const { tipo, origem, event_id, versao_schema, timestamp, correlacao_id, aggregate_type, aggregate_key, ...same } =
     event;
   if (!aggregate_type !== !aggregate_key)

@@ -33,9 +33,7 @@ export class Recorder {
   private constructor(private readonly session: Session) {}
 
   static start(session: Session): Recorder {
-    const recorder = Recorder.of(session) ?? new Recorder(session);
-    Recorder.#all.set(session, recorder);
-    return recorder;
+    return Recorder.#all.getOrInsertComputed(session, () => new Recorder(session));
   }
 
   static of(session: Session): Recorder | undefined {

@@ -27,11 +27,10 @@ function write(text: string): string {
 export function pemFile(member: string, text: string): string {
   const hash = createHash('sha256').update(text).digest('hex');
   try {
-    if (!paths.has(hash)) paths.set(hash, write(text));
+    return paths.getOrInsertComputed(hash, () => write(text));
   } catch (error) {
     throw invalidArgument(
       `store.${member} needs a temporary file, but ${tmpdir()} is not writable (${(error as { code?: string }).code}): set TMPDIR to a writable folder, or give store a connection string with sslrootcert=FILE`,
     );
   }
-  return paths.get(hash) as string;
 }

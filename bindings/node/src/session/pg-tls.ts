@@ -1,6 +1,5 @@
 // Turns the member `ssl` of pg's configuration into libpq's parameters.
 import { createPrivateKey } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import tls from 'node:tls';
 import { invalidArgument } from '../foundation/errors.js';
@@ -39,19 +38,10 @@ function pemOf(member: string, given: unknown, label: string): string {
   );
 }
 
-function extraCertificates(): string[] {
-  try {
-    return process.env.NODE_EXTRA_CA_CERTS ? [readFileSync(process.env.NODE_EXTRA_CA_CERTS, 'utf8')] : [];
-  } catch {
-    return []; // Node has warned of it, and goes on too
-  }
-}
-
 /** The authorities that Node trusts, which may differ from the system's. */
 function defaultRoots(): string {
   if (`${process.execArgv.join(' ')} ${process.env.NODE_OPTIONS}`.includes('--use-openssl-ca')) return 'system';
-  const { getCACertificates } = tls as { getCACertificates?: () => string[] };
-  return pemFile('ssl', (getCACertificates?.() ?? [...tls.rootCertificates, ...extraCertificates()]).join('\n'));
+  return pemFile('ssl', tls.getCACertificates().join('\n'));
 }
 
 function clientIdentity({ cert, key, passphrase }: Record<string, unknown>): Parameters {

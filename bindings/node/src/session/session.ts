@@ -63,11 +63,11 @@ const KEEP_ALIVE_POLL_MS = 200;
 
 const WARNINGS_MAX = 1000;
 
-/** Those of a stored event are included, so that one can be published again. */
-const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
+/** @internal Those that an outbox's event has too. */
+export const COMMON_EVENT_MEMBERS: OptionNames<Omit<PublicarEventoDto, 'aggregate_sequence' | 'tracestate'>> = {
   tipo: true,
-  payload: true,
   origem: true,
+  payload: true,
   event_id: true,
   versao_schema: true,
   timestamp: true,
@@ -76,14 +76,29 @@ const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
   company_id: true,
   aggregate_type: true,
   aggregate_key: true,
-  aggregate_sequence: true,
   causation_id: true,
   traceparent: true,
+};
+/** Those of a stored event are included, so that one can be published again. */
+const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
+  ...COMMON_EVENT_MEMBERS,
+  aggregate_sequence: true,
   tracestate: true,
   sequence_number: true,
   criado_em: true,
   payload_estado: true,
 };
+
+/** The addon takes them by name, beside `timestamp` and `tenant_id`, and the common ones by position. */
+const RARE_MEMBERS = [
+  'company_id',
+  'aggregate_type',
+  'aggregate_key',
+  'aggregate_sequence',
+  'causation_id',
+  'traceparent',
+  'tracestate',
+] as const;
 
 /** A subscription, consumer or relay. */
 export interface Receiver {
@@ -419,6 +434,11 @@ export class Session implements Acknowledger {
     setImmediate(() => setImmediate(() => this.log(diagnostic)));
   }
 
+  /** Nobody awaits a worker's end, so its failure is logged. */
+  logWorkerFailure(what: string, { message, code }: TrilhaError): void {
+    this.log({ level: 'error', name: 'worker.failed', message: `${what}: ${message}`, fields: { code } });
+  }
+
   /** Logs each message once. */
   warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}, level: 'warn' | 'error' = 'warn'): void {
     if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
@@ -497,43 +517,15 @@ export class Session implements Acknowledger {
   #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
     const parent = deliveries.getStore() as RunningDelivery | undefined;
     const trace = dto.traceparent === undefined ? activeTrace() : undefined;
-    const {
-      timestamp = this.test.now?.(),
-      tenant_id = parent?.inheritedTenant(),
-      company_id,
-      aggregate_type,
-      aggregate_key,
-      aggregate_sequence,
-      causation_id,
-      traceparent,
-      tracestate,
-    } = dto;
-    const any =
-      parent ??
-      trace ??
-      timestamp ??
-      tenant_id ??
-      company_id ??
-      aggregate_type ??
-      aggregate_key ??
-      aggregate_sequence ??
-      causation_id ??
-      traceparent ??
-      tracestate;
-    if (any === undefined) return undefined;
-    return toArguments({
-      timestamp,
-      tenant_id,
-      company_id,
-      aggregate_type,
-      aggregate_key,
-      aggregate_sequence,
-      causation_id,
-      traceparent,
-      tracestate,
-      ...trace,
-      ...parent?.asParent(this),
-    });
+    const { timestamp = this.test.now?.(), tenant_id = parent?.inheritedTenant() } = dto;
+    if (
+      (parent ?? trace ?? timestamp ?? tenant_id) === undefined &&
+      RARE_MEMBERS.every((name) => dto[name] === undefined)
+    )
+      return undefined;
+    const members: Record<string, unknown> = { timestamp, tenant_id };
+    for (const name of RARE_MEMBERS) members[name] = dto[name];
+    return toArguments(Object.assign(members, trace, parent?.asParent(this)));
   }
 
   /** Returns the receiver's token, its id in C, and the function that stops it. */

@@ -27,22 +27,16 @@ export class RunningWorker implements Worker {
     options: object,
     read: Receiver['read'],
   ) {
-    let ended!: Receiver['ended'];
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const ended: Receiver['ended'] = (error) => {
+      this.ended = true;
+      this.failure = error;
+      if (error === undefined) return resolve();
+      session.logWorkerFailure(`${name} has stopped`, error);
+      reject(error);
+    };
     this.name = name;
-    this.done = new Promise((resolve, reject) => {
-      ended = (error) => {
-        this.ended = true;
-        this.failure = error;
-        if (error === undefined) return resolve();
-        session.log({
-          level: 'error',
-          name: 'worker.failed',
-          message: `${name} has stopped: ${error.message}`,
-          fields: { code: error.code },
-        });
-        reject(error);
-      };
-    });
+    this.done = promise;
     this.done.catch(() => undefined); // logged above, so nobody has to await it
     ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended }));
   }

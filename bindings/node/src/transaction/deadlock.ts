@@ -1,10 +1,10 @@
-// Ends the deadlocks in which a transaction awaits separate work that needs the transaction's own connection.
+// Ends the deadlocks in which a transaction awaits work that needs the transaction's connection, or its end.
 import { TrilhaError } from '../foundation/errors.js';
 import { clearInterval, setInterval, within } from '../foundation/timers.js';
 import { type Scope, scopeLeftOn } from './scope.js';
 
 /** A transaction that does not await the separate work ends by itself, so a wait alone proves nothing. */
-const POOL_STALL_MS = 10_000;
+const STALL_MS = 10_000;
 const CONNECTION_STALL_MS = 2000;
 
 interface Waiter {
@@ -30,7 +30,7 @@ function failIfDeadlocked({ waiters }: Queue, size: number): void {
 
 function restartTimer(queue: Queue, size: number): void {
   clearInterval(queue.timer);
-  if (queue.waiters.size >= size) queue.timer = setInterval(() => failIfDeadlocked(queue, size), POOL_STALL_MS).unref();
+  if (queue.waiters.size >= size) queue.timer = setInterval(() => failIfDeadlocked(queue, size), STALL_MS).unref();
 }
 
 /** @internal Calls `connect`, which waits for a connection of `pool`. */
@@ -66,4 +66,13 @@ export function onlyConnectionError(): TrilhaError {
 export async function awaitEndOfLeft(owner: unknown): Promise<void> {
   const ended = scopeLeftOn(owner)?.ended.then(() => true);
   if (ended !== undefined && !(await within(CONNECTION_STALL_MS, ended))) throw onlyConnectionError();
+}
+
+/** @internal For a nested transaction that has ended. The commit waits for the others, and one of them may await this one. */
+export async function awaitOutcome(scope: Scope): Promise<void> {
+  await within(STALL_MS, scope.ended);
+  if (scope.state !== 'open') return await scope.ended;
+  throw (scope.doom ??= deadlock(
+    'work that a transaction did not await still runs, and may wait for a nested transaction() that waits for the commit: await it inside, or put it in allowSeparateCommit()',
+  ));
 }

@@ -1,6 +1,7 @@
 // Runs a transaction() or an ORM's own transaction that is called inside another, as a savepoint.
 import { TrilhaError, ignore } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
+import { awaitOutcome } from './deadlock.js';
 import { partsAround } from './guest.js';
 import { Part } from './savepoints.js';
 import { type Scope, enter, workingScope } from './scope.js';
@@ -48,6 +49,25 @@ export function inSavepoint<R>(
   };
   return scope.track(inTurn(outer.at(-1) ?? scope, run));
 }
+
+/**
+ * @internal Call it when a nested transaction() inside `outer` has succeeded. If the work around it has ended, its caller
+ * may be another request that only shares a queue with that work, and must not take a savepoint for a commit.
+ */
+export async function requireParent(scope: Scope, outer: readonly Part[]): Promise<void> {
+  const isAwaited = outer.some(({ state }) => state !== 'kept') || Boolean(scope.savepoints?.guests.size);
+  if (scope.hasWorkEnded && !isAwaited) await awaitOutcome(scope);
+  if (scope.state !== 'failed' && outer.every(({ state }) => state !== 'undone')) return;
+  throw undoneError();
+}
+
+/** @internal */
+export const undoneError = (): TrilhaError =>
+  new TrilhaError({
+    code: 'TRANSACTION_ABORTED',
+    kind: 'conflict',
+    message: 'the transaction around this one was rolled back',
+  });
 
 /** @internal Gives the callback of an ORM's own transaction a context, so that what it runs on the client is undone with its savepoint. */
 export function aroundOwnTransaction(root: object, begin: () => unknown): unknown {

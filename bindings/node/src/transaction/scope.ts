@@ -46,6 +46,8 @@ export interface IsolationRule {
 export class Scope {
   /** 'open' while the work runs, and 'closing' from its end until the outcome is known. */
   state: 'beginning' | 'open' | 'closing' | 'committed' | 'failed' = 'beginning';
+  /** The work has returned or thrown. The state stays 'open' while what has joined it still runs. */
+  hasWorkEnded = false;
   /** Set once COMMIT or ROLLBACK was sent. */
   fenced = false;
   /** Why the transaction must not commit, although its work may catch that error. */
@@ -108,10 +110,12 @@ export class Scope {
     this.state = 'open';
     try {
       const result = await enter({ scope: this, inWork: true, left: !this.joins }, work);
+      this.hasWorkEnded = true;
       await this.#awaitJoined();
       if (this.doom !== undefined) throw this.doom;
       return result;
     } catch (error) {
+      this.hasWorkEnded = true;
       // Otherwise a write that nobody awaits would be refused, and that rejection would end the process.
       if (error !== this.doom) await within(ROLLBACK_WAIT_MS, this.#awaitJoined());
       throw this.refusal ?? error;

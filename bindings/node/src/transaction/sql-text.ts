@@ -51,12 +51,8 @@ export function remembering<T extends object>(read: (text: string) => T): (text:
   const known = new Map<string, T>();
   return (text) => {
     if (text.length > REMEMBERED_LENGTH_MAX) return read(text);
-    let result = known.get(text);
-    if (result === undefined) {
-      if (known.size === REMEMBERED_TEXTS_MAX) known.clear();
-      known.set(text, (result = read(text)));
-    }
-    return result;
+    if (known.size === REMEMBERED_TEXTS_MAX && !known.has(text)) known.clear();
+    return known.getOrInsertComputed(text, read);
   };
 }
 

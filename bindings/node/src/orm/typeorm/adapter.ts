@@ -6,6 +6,7 @@ import { invalidArgument } from '../../foundation/errors.js';
 import { notInTransaction } from '../../transaction/connection.js';
 import type { Work } from '../../transaction/options.js';
 import { type Scope, workingScope } from '../../transaction/scope.js';
+import { atRealCommit } from '../../transaction/watch.js';
 import { hookOnce, missingMember, wrapToJoin } from '../../transaction/wrap-method.js';
 import { type Adapter, dialectThrough, uncheckedCommitError } from '../adapter.js';
 import { aroundCallback, serialisers } from '../own-transactions.js';
@@ -44,12 +45,38 @@ function allowJoinedLocks(builders: object): void {
   });
 }
 
+/** A subscriber may know the runner from earlier events, and run queries on it. So a released one connects again. */
+async function broadcastOn(runner: QueryRunner, data: unknown, broadcast: () => unknown): Promise<void> {
+  const { isReleased, data: latest } = runner;
+  if (isReleased)
+    Object.assign(runner, { isReleased: false, databaseConnection: undefined, databaseConnectionPromise: undefined });
+  runner.data = data;
+  try {
+    await broadcast();
+  } finally {
+    runner.data = latest;
+    if (isReleased) await runner.release();
+  }
+}
+
+/** A runner that is still in a transaction has only released a savepoint of its own, which its subscribers can tell. */
+function holdCommitEvents(broadcasters: object): void {
+  wrapToJoin(broadcasters, 'broadcast', (call, [event], self) => {
+    const runner = (self as TypeOrm).queryRunner as QueryRunner;
+    if (event !== 'AfterTransactionCommit' || runner.isTransactionActive) return call();
+    const { data } = runner;
+    const isHeard = dataSourceOf(runner).subscribers?.some((each) => 'afterTransactionCommit' in each);
+    return isHeard ? atRealCommit(rootOf(runner), () => broadcastOn(runner, data, call)) : call();
+  });
+}
+
 function wrapTransactions(source: DataSource): void {
   // typeorm-transactional hides the DataSource's own manager.
   const managers = Object.getPrototypeOf(source.createEntityManager?.() ?? {}) as object;
   if (managers === Object.prototype) throw missingMember('createEntityManager()', true);
   hookOnce(managers, () => {
     allowJoinedLocks(Object.getPrototypeOf(source.createQueryBuilder()) as object);
+    holdCommitEvents(Object.getPrototypeOf(source.createQueryRunner().broadcaster) as object);
     wrapToJoin(managers, 'transaction', (call, values, manager) => {
       const { queryRunner } = manager as TypeOrm;
       if (queryRunner) return queryRunner.isTransactionActive ? nest(queryRunner, call) : call();

@@ -1,9 +1,10 @@
 // The ambient transactions of typeorm-transactional.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
-import { TrilhaError, invalidArgument } from '../../foundation/errors.js';
+import { invalidArgument } from '../../foundation/errors.js';
 import { setImmediate } from '../../foundation/timers.js';
 import { partsAround } from '../../transaction/guest.js';
+import { undoneError } from '../../transaction/nested.js';
 import { type Scope, frameOn, leaveTransactions, outsideTransactions, workingScope } from '../../transaction/scope.js';
 import { wrapIfPresent } from '../../transaction/wrap-method.js';
 import type { AmbientSource } from '../adapter.js';
@@ -34,8 +35,7 @@ async function withHooksAtEnd(scope: Scope, savepoint: () => unknown): Promise<u
   hooks.removeAllListeners();
   function emit(): void {
     const kept = scope.state === 'committed' && parts.every(({ state }) => state !== 'undone');
-    const message = 'the transaction around this one was rolled back';
-    const error = kept ? undefined : new TrilhaError({ code: 'TRANSACTION_ABORTED', kind: 'conflict', message });
+    const error = kept ? undefined : undoneError();
     for (const listener of [...(kept ? onCommit : onRollback), ...onEnd]) listener(error);
   }
   void scope.ended.then(() => outsideTransactions(() => setImmediate(emit)));
