@@ -86,6 +86,7 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
             BinaryExpression { NodeType: ExpressionType.AndAlso } both => In(both.Left, both.Right, isRequired),
             BinaryExpression either => In(either.Left, either.Right, false),
             ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, false),
+            InvocationExpression { Expression: LambdaExpression combined } => ComparisonsIn(combined.Body, isRequired),
             _ => [],
         };
 

@@ -200,9 +200,11 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
         RecordOutsideSave?.SavepointReleased(name);
     }
 
+#pragma warning disable CA2215 // The overload calls the base class.
     public override void Dispose() => Session.Completed(DisposeAsync(async: false));
 
     public override ValueTask DisposeAsync() => new(DisposeAsync(async: true));
+#pragma warning restore CA2215
 
     /// <summary>Reports that the context no longer uses a transaction that it shared.</summary>
     public void Leave()
