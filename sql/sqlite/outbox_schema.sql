@@ -1749,6 +1749,24 @@ CREATE TABLE billing_outbox_schedule (
     CONSTRAINT outbox_schedule_pkey PRIMARY KEY (name)
 ) STRICT, WITHOUT ROWID;
 
+CREATE VIEW billing_outbox_schedule_awaited AS
+SELECT s.name, t.destination, m.aggregate_id, m.aggregate_sequence,
+    EXISTS (
+        SELECT 1
+        FROM billing_outbox_runs_at r
+        WHERE r.destination_name = t.name AND (r.type_pattern = m.message_type OR (substr(r.type_pattern, -1) = '*'
+            AND substr(m.message_type, 1, length(r.type_pattern) - 1) || '*' = r.type_pattern)))
+    OR EXISTS (
+        SELECT 1
+        FROM billing_outbox_worker w
+        WHERE instr(w.holds, '"' || t.name || '":') AND w.expected_us > (julianday('now') - 2440587.5) * 86400000000
+            AND NOT EXISTS (
+                SELECT 1 FROM billing_outbox_runs_at r WHERE r.build = w.build AND r.destination_name = t.name))
+    AS is_served
+FROM billing_outbox_schedule s
+CROSS JOIN billing_outbox_message m ON m.message_id = s.awaited_message_id
+CROSS JOIN billing_outbox_destination t ON (m.destinations >> t.destination) & 1 = 1;
+
 CREATE VIEW billing_outbox_schedule_holding AS
 SELECT r.name
 FROM billing_outbox_schedule_running r
@@ -1759,15 +1777,12 @@ WHERE coalesce(s.next_us, 0) <= (julianday('now') - 2440587.5) * 86400000000
     AND s.name IN (SELECT d.name FROM billing_outbox_declared_schedule d);
 
 CREATE VIEW billing_outbox_schedule_running AS
-SELECT s.name
-FROM billing_outbox_schedule s
-WHERE EXISTS (
-    SELECT 1
-    FROM billing_outbox_message m
-    CROSS JOIN billing_outbox_destination t
-    CROSS JOIN billing_outbox_lane l ON l.destination = t.destination AND l.aggregate_id = m.aggregate_id
-    WHERE m.message_id = s.awaited_message_id AND l.head_sequence <= m.aggregate_sequence AND l.state <> 'X'
-        AND l.error_code IS NOT 'COPY_HELD');
+SELECT DISTINCT a.name
+FROM billing_outbox_schedule_awaited a
+CROSS JOIN billing_outbox_lane l ON l.destination = a.destination AND l.aggregate_id = a.aggregate_id
+WHERE l.head_sequence <= a.aggregate_sequence AND l.state <> 'X' AND l.error_code IS NOT 'COPY_HELD'
+    AND (a.is_served OR NOT EXISTS (
+        SELECT 1 FROM billing_outbox_schedule_awaited o WHERE o.name = a.name AND o.is_served));
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,

@@ -8,6 +8,7 @@
  *   unless the two builds' handlers share a name or a former name.
  * - Each occurrence is an aggregate of its own, so a dead one holds no later one.
  * - While an earlier occurrence runs or retries, a new one waits as a delayed message, and the next replaces it.
+ *   Only destinations with a live handler or worker count, or all if there is none.
  * - Nothing is stored of an occurrence before it is due, apart from its time. */
 #ifndef TRILHA_OUTBOX_RECURRING_H
 #define TRILHA_OUTBOX_RECURRING_H

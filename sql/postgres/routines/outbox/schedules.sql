@@ -1,21 +1,38 @@
 -- Recurring messages: schedules and their occurrences. src/outbox/outbox/recurring.h has the rules.
 
--- Whether an occurrence runs or retries at any of its destinations. One that a copy has inherited does neither.
--- No locks. Index: outbox_lane_due, for the lanes of the message's tenant.
+-- Whether an occurrence runs or retries. One that a copy has inherited does neither.
+-- A route outlives a rollback, so only the served destinations count: a build has a handler of the message there, or a
+-- live worker delivers there without declaring handlers, as for a webhook. If none is served, all count, so that a
+-- worker that was down gets no burst.
+-- No locks. Reads the declarations and workers. Index: outbox_lane_due, for the lanes of the message's tenant.
 CREATE OR REPLACE FUNCTION {{p}}outbox_occurrence_runs(p_message uuid) RETURNS boolean
     LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     m record;
+    awaited smallint[];
 BEGIN
-    SELECT o.tenant_id, o.aggregate_id, o.aggregate_sequence, o.destinations INTO m
+    SELECT o.tenant_id, o.aggregate_id, o.aggregate_sequence, o.message_type, o.destinations INTO m
     FROM {{p}}outbox_message o
     WHERE o.message_id = p_message;
     IF NOT FOUND THEN RETURN false; END IF;
+    SELECT coalesce(
+        array_agg(t.destination) FILTER (WHERE EXISTS (
+                SELECT
+                FROM {{p}}outbox_runs_at r
+                WHERE r.destination_name = t.name AND {{p}}outbox_pattern_takes(r.type_pattern, m.message_type))
+            OR EXISTS (
+                SELECT
+                FROM {{p}}outbox_worker w
+                WHERE w.holds ? t.name AND w.expected_by > statement_timestamp() AND NOT EXISTS (
+                    SELECT FROM {{p}}outbox_runs_at r WHERE r.build = w.build AND r.destination_name = t.name))),
+        array_agg(t.destination))
+    INTO awaited
+    FROM {{p}}outbox_destination t
+    WHERE (m.destinations >> t.destination) & 1 = 1;
     RETURN EXISTS (
         SELECT
         FROM {{p}}outbox_lane l
-        WHERE l.destination = ANY (ARRAY(
-                SELECT n::smallint FROM generate_series(0, 62) n WHERE (m.destinations >> n) & 1 = 1))
+        WHERE l.destination = ANY (awaited)
             AND l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state <> 'X'
             AND l.head_sequence <= m.aggregate_sequence AND l.error_code IS DISTINCT FROM 'COPY_HELD');
 END
