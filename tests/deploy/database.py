@@ -5,6 +5,7 @@ import pathlib
 import sqlite3
 import threading
 import uuid
+from collections.abc import Iterator
 
 from deploy.histories import MODULE
 from support import postgres, postgres_store
@@ -14,10 +15,12 @@ SCHEMA = f"outbox_{MODULE}"
 
 
 class Database(contextlib.ExitStack):
+    """`store` is "sqlite", "postgresql", or the URL of an empty database."""
+
     def __init__(self, store: str, folder: pathlib.Path) -> None:
         super().__init__()
         self.is_sqlite, self.file = store == "sqlite", folder / "app.db"
-        self.url = f"sqlite:{self.file}" if self.is_sqlite else self.enter_context(postgres_store.Database()).url
+        self.url = self.enter_context(postgres_store.Database()).url if store == "postgresql" else f"sqlite:{self.file}" if self.is_sqlite else store
         if self.is_sqlite:
             # Each new connection would parse the outbox's schema, which costs far more than a statement.
             self.connection = sqlite3.connect(self.file, isolation_level=None, timeout=180, check_same_thread=False)
@@ -68,6 +71,29 @@ class Database(contextlib.ExitStack):
         self.query(f"UPDATE {{p}}outbox_worker SET {expected} = {now} WHERE {expected} > {now} AND {of_ended('worker')}")
         if self.has_table("outbox_build"):
             self.query(f"UPDATE {{p}}outbox_build SET {starts} = {now} WHERE {starts} > {now}")
+
+    def workers(self) -> set[tuple[str, ...]]:
+        return set(self.query("SELECT worker FROM {p}outbox_worker"))
+
+    def pass_days_without_heartbeats(self) -> None:
+        """The next worker that starts then forgets the present ones."""
+        self.query("UPDATE {p}outbox_worker SET " + ("expected_us = 0" if self.is_sqlite else "expected_by = 'epoch'"))
+        self.age([])
+
+    @contextlib.contextmanager
+    def without_writers(self) -> Iterator[None]:
+        """On SQLite, a process that is frozen meanwhile does not hold the write lock."""
+        self.query("BEGIN IMMEDIATE" if self.is_sqlite else "SELECT")
+        yield
+        self.query("COMMIT" if self.is_sqlite else "SELECT")
+
+    @contextlib.contextmanager
+    def forgetting_and_refusing_builds(self) -> Iterator[None]:
+        """Only on SQLite."""
+        self.query("CREATE TRIGGER refusal BEFORE INSERT ON {p}outbox_build BEGIN SELECT RAISE(ABORT, 'no builds today'); END")
+        self.query("DELETE FROM {p}outbox_build")
+        yield
+        self.query("DROP TRIGGER refusal")
 
     def end_backoffs(self) -> None:
         self.end_lanes_wait("state = 'R' AND attempts > 0")

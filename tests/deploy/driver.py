@@ -89,9 +89,9 @@ class Run(contextlib.ExitStack):
         wait_until(lambda: replica.process.poll() is not None or replica.is_ready(), lambda: f"the start ends:\n{replica.log()[-2000:]}")
         return replica.process.poll() is None
 
-    def step_start(self, *names: str, has_relay: bool = True) -> None:
+    def step_start(self, *names: str, has_relay: bool = True, has_schedule: bool = False) -> None:
         before = self.effects()
-        for name, replica in [(name, self.launch(name, int(name[1:]), has_relay=has_relay)) for name in names]:
+        for name, replica in [(name, self.launch(name, int(name[1:]), has_relay=has_relay, has_schedule=has_schedule)) for name in names]:
             assert self.becomes_ready(replica), f"{name} did not start:\n{replica.log()[-2000:]}"
             with self.sending:
                 self.oracle.note_absence(self.relays(), before)

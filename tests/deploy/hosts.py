@@ -26,6 +26,7 @@ class Launch:
     receiver: str  # the URL of the service that gets effects outside the database
     files: pathlib.Path  # with a suffix, the name of each file of this process
     has_relay: bool = True
+    has_schedule: bool = False  # of order.paid, each second
     fails: bool = False
     migrates_from: Build | None = None  # set at a release's first start; empty at the first release's
 
@@ -33,7 +34,7 @@ class Launch:
         def listed(build: Build | None) -> list[dict[str, Any]] | None:
             return None if build is None else [dataclasses.asdict(each) for each in build]
 
-        return json.dumps({"store": store, "receiver": self.receiver, "has_relay": self.has_relay, "fails": self.fails,
+        return json.dumps({"store": store, "receiver": self.receiver, "has_relay": self.has_relay, "has_schedule": self.has_schedule, "fails": self.fails,
                            "handlers": listed(self.build), "migrates_from": listed(self.migrates_from)})
 
 
@@ -57,6 +58,13 @@ class Replica:
         answer = wait_until(lambda: re.search(rf"(?m)^answer {payload['number']}: (.*)\n", self.log()), self.log, pause_s=0.01, process=self.process)
         if answer[1] != "enqueued":
             raise OSError(answer[1])
+
+    def is_unhealthy(self) -> bool:
+        """Whether its health check reports a relay that cannot declare again."""
+        asked = self.log().count("\nhealth: ")
+        print("health", file=self.process.stdin, flush=True)
+        [answer] = wait_until(lambda: re.findall(r"(?m)^health: (.*)\n", self.log())[asked:], self.log, process=self.process)
+        return "DECLARATION_STALE" in answer
 
     def close(self) -> None:
         self.process.kill()
@@ -111,6 +119,9 @@ class Instance(Replica):
 
     def enqueue(self, message_type: str, order: int, payload: dict[str, object]) -> None:
         self.launch.database.enqueue(message_type, order, payload)
+
+    def is_unhealthy(self) -> bool:
+        return bool(re.search(r"(?m)^trilha_part_up\{.*\} 0$", request(int(re.search(r"port (\d+)", self.log())[1]), "GET", "/metrics")))
 
 
 class Serve:

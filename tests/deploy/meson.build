@@ -7,5 +7,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none' and host_machine.s
         env : part, depends : [exe_trilha, libs_trilha.get_shared_lib()],
         protocol : 'tap', suite : ['deploy', 'processes', 'plain'], timeout : 900, priority : 1)
     endforeach
+    test('deploy-' + host + '-interruptions', python, args : [files('test_interruptions.py'), meson.project_build_root(), host, node_addon],
+      depends : [exe_trilha, libs_trilha.get_shared_lib()], protocol : 'tap', suite : ['deploy', 'processes', 'plain'], timeout : 900, priority : 1)
   endforeach
 endif

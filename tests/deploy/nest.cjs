@@ -1,17 +1,18 @@
-// A NestJS application whose handlers are its argument. Each line of its input enqueues a message.
+// A NestJS application whose handlers are its argument. Each line of its input enqueues a message, or asks for its health.
 require('reflect-metadata');
 const { existsSync } = require('node:fs');
 const { createInterface } = require('node:readline');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Injectable, Module } = require('@nestjs/common');
 const { NestFactory } = require('@nestjs/core');
+const { EventBusService } = require('trilha/nestjs');
 const { Handle, Message, Outbox, OutboxModule, transaction } = require('trilha/outbox/nestjs');
 
 const settings = JSON.parse(process.argv[2]);
 const file = /^sqlite:(.*)/.exec(settings.store)?.[1];
 const db = file
   ? new (require('libsql'))(file, { timeout: 60_000 })
-  : new (require('pg').Pool)({ connectionString: settings.store });
+  : new (require('pg').Pool)({ connectionString: settings.store }).on('error', () => {});
 
 const ofOrder = { aggregate: 'order', key: 'order' };
 class OrderPlaced extends Message('order.placed', ofOrder) {}
@@ -60,6 +61,8 @@ class Connections {
   }
 }
 
+const message = (at) => new OrderPaid({ order: '0', number: at.getTime() / 1000, work_ms: 0, jam: '' });
+
 class AppModule {}
 Module({
   imports: [
@@ -67,6 +70,7 @@ Module({
       store: settings.store,
       schema: 'outbox_shop',
       client: 'db',
+      ...(settings.has_schedule && { schedules: [{ name: 'paid', cron: '* * * * * *', timeZone: 'UTC', message }] }),
       ...(!settings.has_relay && { relay: false }),
     }),
   ],
@@ -82,6 +86,11 @@ async function main() {
   app.enableShutdownHooks();
   console.log('ready');
   for await (const line of createInterface({ input: process.stdin })) {
+    if (line === 'health') {
+      const { status, message } = await app.get(EventBusService).health(30_000);
+      console.log(`health: ${status} ${message}`);
+      continue;
+    }
     const { type, payload } = JSON.parse(line);
     const answer = await transaction(db, (tx) => app.get(Outbox).enqueue(tx, new MESSAGES[type](payload))).then(
       () => 'enqueued',

@@ -22,7 +22,7 @@ ORDER BY f.type_pattern, f.move, f.step, f.name, f.place;
 
 -- name: declare
 -- statement: writes
--- params: build text, declaration json, steps int?, start_ms int
+-- params: build text, declaration json, steps int, start_ms int
 -- row: is_stored bool
 -- Without is_stored the visitor must fail, which rolls SQLite back.
 SELECT {{p}}outbox_declare($1::text, $2::text::jsonb, $3::int8, $4::int8)::int::int8;

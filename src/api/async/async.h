@@ -54,6 +54,8 @@ typedef struct trilha_async_work {
 /* Runs it on a thread of its own; TRILHA_ASYNC_ENDED follows. Destroys the subject also on failure. */
 trilha_status trilha_async_run(trilha_async *async, const trilha_async_work *work, void *take_subject, uint64_t token,
                                int64_t *ret_id, trilha_error *err) TRILHA_MUST_USE;
+/* Posts TRILHA_ASYNC_STALE. False: no memory. */
+bool trilha_async_post_stale(trilha_async *async, uint64_t token);
 /* Visits the running subjects of `work`, under the mutex: `visit` must neither block nor emit a diagnostic. */
 void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
                         void (*visit)(void *user, int64_t id, void *subject), void *user);

@@ -97,6 +97,16 @@ trilha_status trilha_async_run(trilha_async *async, const trilha_async_work *wor
   return trilha_async_task_start(task, ret_id, err);
 }
 
+bool trilha_async_post_stale(trilha_async *async, uint64_t token) {
+  trilha_async_node *node = malloc(sizeof *node);
+  if (node == NULL) return false;
+  *node = (trilha_async_node){.item = {.kind = TRILHA_ASYNC_STALE, .token = token}, .release = task_free};
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_post(async, node);
+  trilha_async_unlock_and_wake(async);
+  return true;
+}
+
 void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
                         void (*visit)(void *user, int64_t id, void *subject), void *user) {
   if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return;

@@ -26,6 +26,7 @@ typedef struct trilha_hosted {
   trilha_webhook *webhooks[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* by transport; NULL for another kind */
   size_t transport_count;
   trilha_relay *relay; /* NULL: it only purges */
+  uint64_t token;
   bool once, purges;
   const char *purge_url;
   trilha_purge_options retention;

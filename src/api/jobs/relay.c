@@ -71,7 +71,7 @@ static void read_retention(trilha_hosted *h) {
   if (h->retention.interval_ms == 0) h->retention.interval_ms = PURGE_INTERVAL_MS;
 }
 
-static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned lease_ms, trilha_error *err) {
+static trilha_status make_transports(trilha_hosted *h, unsigned lease_ms, trilha_error *err) {
   trilha_job *job = &h->job;
   size_t count, webhook_count;
   trilha_job *webhooks = trilha_job_items(job, "webhooks", &webhook_count);
@@ -92,7 +92,7 @@ static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     h->transports[i] = common;
     h->transports[i].destination = names[i];
-    status = trilha_async_hosted_transport(job->caller.async, token, lease_ms, h->once, &h->transports[i], err);
+    status = trilha_async_hosted_transport(job->caller.async, h->token, lease_ms, h->once, &h->transports[i], err);
   }
   for (size_t i = 0; status == TRILHA_OK && i < webhook_count; i++)
     status = trilha_hosted_add_webhook(h, &webhooks[i], count + i, err);
@@ -117,7 +117,12 @@ static trilha_status limit_in_flight(trilha_hosted *h, trilha_error *err) {
   return trilha_error_copy(err, &h->job.invalid);
 }
 
-static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *err) {
+static bool post_stale(void *hosted) {
+  const trilha_hosted *h = hosted;
+  return trilha_async_post_stale(h->job.caller.async, h->token);
+}
+
+static trilha_status configure(trilha_hosted *h, trilha_error *err) {
   trilha_job *job = &h->job;
   trilha_relay_options options = read_options(job);
   const bool restarts =
@@ -130,7 +135,7 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
   if (status == TRILHA_OK && (restarts || h->purges))
     status = check_location("url", h->outbox.url, h->outbox.schema, err);
   if (status == TRILHA_OK && h->purges) status = check_location("retention.url", h->purge_url, h->outbox.schema, err);
-  if (status == TRILHA_OK) status = make_transports(h, token, options.lease_ms, err);
+  if (status == TRILHA_OK) status = make_transports(h, options.lease_ms, err);
   if (status == TRILHA_OK) status = limit_in_flight(h, err);
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_hosted_read_ledger(h, &options.ledger, err);
   options.transports = h->transports;
@@ -139,7 +144,8 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
   if (h->relay != NULL && trilha_job_flag(job, "deliversElsewhere")) trilha_relay_deliver_elsewhere(h->relay);
   const trilha_text build = trilha_job_text(job, "build");
-  if (h->relay != NULL && build.data != NULL) status = trilha_relay_set_build(h->relay, build, err);
+  if (h->relay != NULL && build.data != NULL)
+    status = trilha_relay_set_build(h->relay, build, (trilha_relay_replacer){post_stale, h}, err);
   return status;
 }
 
@@ -149,8 +155,9 @@ trilha_status trilha_jobs_start_relay(trilha_async *async, const char *options, 
   if (status != TRILHA_OK) return status;
   trilha_hosted *hosted = trilha_hosted_new(async);
   if (hosted == NULL) return trilha_error_no_memory(error);
+  hosted->token = token;
   status = trilha_job_arguments_read(&hosted->job, &OPTIONS, options, error);
-  if (status == TRILHA_OK) status = configure(hosted, token, error);
+  if (status == TRILHA_OK) status = configure(hosted, error);
   if (status == TRILHA_OK) return trilha_async_run(async, &trilha_hosted_work, hosted, token, ret_id, error);
   trilha_hosted_work.destroy(hosted);
   return status;

@@ -244,19 +244,17 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   trilha_declared_schedules_write(p->declaration, &out);
   trilha_sha256(trilha_buffer_text(&out), digest);
   trilha_hex(digest, sizeof digest, id);
-  trilha_json_put_string(&out, "build", id);
   trilha_json_put_number(&out, "namesakes", p->namesakes);
   write_steps(p, &out);
   write_known(p, &out);
   write_former(p, &out);
   trilha_json_close(&out);
-  const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_buffer_text(&out)) : NULL;
+  const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_text_of(id)) : NULL;
   if (kept == NULL) return trilha_error_no_memory(err);
-  p->result->build = (trilha_text){kept, out.size};
+  p->result->build = trilha_text_of(kept);
   const trilha_sql_declare_params params = {.build = trilha_text_of(id),
-                                            .declaration = p->result->build,
+                                            .declaration = trilha_buffer_text(&out),
                                             .steps = p->history.begun_steps,
-                                            .has_steps = true,
                                             .start_ms = TRILHA_BUILD_START_MS};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_declare(&params, require_stored, ret_is_stale), err);
 }

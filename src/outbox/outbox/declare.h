@@ -88,7 +88,7 @@ typedef struct trilha_declared_result {
   size_t surplus_count;
   trilha_text *live_schedules; /* the names that live builds declare; one may repeat */
   size_t live_schedule_count;
-  trilha_text build; /* for trilha_relay_set_build() */
+  trilha_text build; /* its id, for trilha_relay_set_build() */
 } trilha_declared_result;
 
 /* Call it before the relay starts, which must follow within 30 s. The result borrows from the arena and the items.

@@ -376,7 +376,7 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
   if (is_new && status == TRILHA_OK) status = charge(round, group, &(trilha_claim){0}, err);
   if (is_new && status == TRILHA_OK) {
     if (!group->in_transition) describe_saved_lease(group->lanes); /* else its settlement may wake other lanes */
-    enter_group(round, group, sends && saved.is_free);
+    enter_group(round, group, sends && saved.is_free && trilha_relay_trusts_group(round->worker, group));
   } else {
     free_group(group);
     trilha_relay_claim_soon(round);

@@ -23,6 +23,7 @@ static trilha_status read_history(trilha_relay_worker *w, trilha_outbox_history 
   e->compared &= e->server_us == history->server_us;
   e->server_us = history->server_us;
   e->knows_server = true;
+  trilha_relay_note_epoch(w->relay, history->epoch);
   e->in_copy = history->inherited_until_us != 0;
   return TRILHA_OK;
 }
@@ -38,12 +39,13 @@ static bool must_compare(const trilha_relay_worker *w, const trilha_outbox_histo
 
 bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group) {
   trilha_relay_erasures *e = &worker->erasures;
-  if (e->knows_server && e->server_us == group->leases->server_us && !e->in_copy) return !e->due;
+  if (e->knows_server && e->server_us == group->leases->server_us && !e->in_copy)
+    return !e->due && !trilha_relay_is_stale(worker->relay);
   trilha_outbox_history history;
   e->due |=
       read_history(worker, &history, NULL) != TRILHA_OK || history.unrecorded_move || must_compare(worker, &history);
   group->inherited_until_us = history.inherited_until_us;
-  return !e->due;
+  return !e->due && !trilha_relay_is_stale(worker->relay);
 }
 
 static trilha_status compare(trilha_relay_worker *worker, const trilha_outbox_history *history, trilha_error *err) {

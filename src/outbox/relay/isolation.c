@@ -127,17 +127,14 @@ static bool is_given_back(const trilha_relay_isolation *s) {
   return s->is_first_turn && s->lane->outcome.kind == TRILHA_LANE_SPARED && !s->lane->unhandled;
 }
 
-static bool may_claim(const trilha_relay_round *round) {
-  return trilha_relay_takes_more(round->worker->relay) && !round->worker->erasures.due;
-}
-
 trilha_status trilha_relay_isolate(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_isolation *s = &round->isolation;
   s->holds_round = false;
   if (s->lane != NULL && (trilha_deadline_passed(s->alone_until) || is_given_back(s))) let_others_in(round);
   if (s->lane != NULL || s->look_by.monotonic_ns == TRILHA_NO_DEADLINE.monotonic_ns) return TRILHA_OK;
-  const trilha_status status = may_claim(round) && trilha_deadline_passed(s->look_by) ? look(round, err) : TRILHA_OK;
-  if (status != TRILHA_OK || s->aggregate_id == 0 || !may_claim(round)) {
+  const trilha_status status =
+      trilha_relay_may_claim(round->worker) && trilha_deadline_passed(s->look_by) ? look(round, err) : TRILHA_OK;
+  if (status != TRILHA_OK || s->aggregate_id == 0 || !trilha_relay_may_claim(round->worker)) {
     trilha_relay_withdraw_suspect(round);
     return status;
   }
@@ -171,7 +168,8 @@ void trilha_relay_end_isolation(const trilha_sending *lane) {
 trilha_deadline trilha_relay_next_isolation(const trilha_relay_round *round) {
   const trilha_relay_isolation *s = &round->isolation;
   if (s->lane != NULL) return s->alone_until;
-  if (!may_claim(round)) return s->aggregate_id != 0 ? trilha_deadline_in_ms(0) : TRILHA_NO_DEADLINE;
+  if (!trilha_relay_may_claim(round->worker))
+    return s->aggregate_id != 0 ? trilha_deadline_in_ms(0) : TRILHA_NO_DEADLINE;
   return s->aggregate_id == 0 ? s->look_by
                               : trilha_deadline_earlier(s->look_by, trilha_deadline_in_ms(TRILHA_SUSPECT_POLL_MS));
 }

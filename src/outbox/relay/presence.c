@@ -79,10 +79,11 @@ static const char *hold_of(const trilha_transport *transport) {
 /* A JSON object: each destination, and why its lanes are left alone; "": they are not. */
 static void write_holds(trilha_relay *relay, trilha_buffer *out) {
   const trilha_relay_health health = trilha_relay_health_of(relay);
-  const bool awaits_ledger = strcmp(health.code, "ERASURE_NOT_APPLIED") == 0;
+  const bool holds_all =
+      strcmp(health.code, "ERASURE_NOT_APPLIED") == 0 || strcmp(health.code, "DECLARATION_STALE") == 0;
   trilha_buffer_add_char(out, '{');
   for (size_t i = 0; i < relay->options.transport_count; i++) {
-    const char *hold = awaits_ledger ? health.code : hold_of(&relay->transports[i]);
+    const char *hold = holds_all ? health.code : hold_of(&relay->transports[i]);
     if (i > 0) trilha_buffer_add_char(out, ',');
     trilha_json_write_string(out, relay->transports[i].destination);
     trilha_buffer_add_char(out, ':');

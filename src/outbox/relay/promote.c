@@ -26,7 +26,7 @@ static trilha_status promote(trilha_relay_worker *w, int64_t *pause_ms, trilha_e
 }
 
 static bool promotes(const trilha_relay_worker *w) {
-  return w == w->relay->workers && trilha_relay_takes_more(w->relay);
+  return w == w->relay->workers && trilha_relay_takes_more(w->relay) && !trilha_relay_is_stale(w->relay);
 }
 
 trilha_status trilha_relay_promote(trilha_relay_worker *w, trilha_error *err) {

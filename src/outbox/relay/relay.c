@@ -222,7 +222,6 @@ void trilha_relay_release(trilha_relay *take_relay) {
   free(r->url);
   free(r->schema);
   free(r->credential);
-  trilha_buffer_done(&r->build);
   trilha_arena_done(&r->refusals.arena);
   pthread_mutex_destroy(&r->lock);
   free(r);

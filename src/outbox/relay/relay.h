@@ -23,8 +23,15 @@ void trilha_relay_release(trilha_relay *take_relay);
  * waits for a destination's first route while it serves the others. With `restarts`, no error ends it. */
 void trilha_relay_host(trilha_relay *relay, bool restarts);
 
-/* Before it runs: its heartbeats keep that result of trilha_outbox_declare() live. */
-trilha_status trilha_relay_set_build(trilha_relay *relay, trilha_text build, trilha_error *err) TRILHA_MUST_USE;
+/* Called on a relay's thread when its declaration is stale (live_builds.c). The host then declares as at its start,
+ * stops this relay and starts another. It is called again only if it returns false. */
+typedef struct trilha_relay_replacer {
+  bool (*ask)(void *user);
+  void *user;
+} trilha_relay_replacer;
+/* Before it runs: its heartbeats keep that build of trilha_outbox_declare() live. */
+trilha_status trilha_relay_set_build(trilha_relay *relay, trilha_text build, trilha_relay_replacer replacer,
+                                     trilha_error *err) TRILHA_MUST_USE;
 
 /* Before it runs: a hosted relay's handlers also get a message whose handlers are all elsewhere, for an inbox that must
  * have a row for every message of its destination. */

@@ -437,8 +437,12 @@ struct trilha_relay {
   atomic_bool declared;     /* what its transports guarantee is stored */
   atomic_bool has_backfill; /* backfill.c */
 
-  char build_id[65];                     /* empty if it declares no handlers */
-  trilha_buffer build;                   /* trilha_relay_set_build() */
+  char build_id[65];                   /* empty if it declares no handlers */
+  char first_epoch[TRILHA_EPOCH_SIZE]; /* of the database; under `lock` */
+  _Atomic int64_t stale_since_ns;      /* by the monotonic clock; 0 while its declaration holds */
+  trilha_relay_replacer replacer;
+  trilha_deadline replaceable_from;
+  atomic_bool awaits_replacement;
   int64_t last_beat_ms, steady_since_ms; /* by the monotonic clock; guarded like `told` */
   bool builds_failing;                   /* likewise */
 };
@@ -447,9 +451,17 @@ static inline bool trilha_relay_stops(const trilha_relay *relay) {
   return atomic_load(&relay->stopping);
 }
 
-/* Whether lanes may still be claimed. */
+/* Whether it is not ending. */
 static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
   return !trilha_relay_stops(relay) && !atomic_load(&relay->draining);
+}
+
+static inline bool trilha_relay_is_stale(const trilha_relay *relay) {
+  return atomic_load(&relay->stale_since_ns) != 0;
+}
+
+static inline bool trilha_relay_may_claim(const trilha_relay_worker *worker) {
+  return trilha_relay_takes_more(worker->relay) && !trilha_relay_is_stale(worker->relay) && !worker->erasures.due;
 }
 
 /* The most open lanes of a round. A reserved lane that finds the window full is open until it is given back. */
@@ -461,6 +473,11 @@ static inline size_t trilha_relay_open_max(const trilha_relay *relay) {
 /* Call it before each heartbeat. Whether this relay has reached the database for long enough to call others silent. */
 bool trilha_relay_beats_steadily(trilha_relay *relay);
 void trilha_relay_follow_builds(trilha_relay *relay, trilha_outbox_store *store, trilha_builds_work work, bool steady);
+/* Call it with each reading of the database's history. */
+void trilha_relay_note_epoch(trilha_relay *relay, const char epoch[TRILHA_EPOCH_SIZE]);
+/* For a stale relay. Only one call reaches its host. */
+void trilha_relay_ask_for_replacement(trilha_relay *relay);
+bool trilha_relay_is_overdue_for_replacement(const trilha_relay *relay);
 
 /* reservations.c */
 /* Closes a lane that its handler has settled. */

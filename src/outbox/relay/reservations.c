@@ -108,7 +108,7 @@ static int room_in(const trilha_relay_round *round) {
 static bool may_offer(const trilha_relay_round *round) {
   const trilha_relay *relay = round->worker->relay;
   return round->worker->store->op->read_saved_lane != NULL && relay->quota_grows && round->max_in_flight == 0 &&
-         relay->apply_ledger == NULL && !round->worker->erasures.due && !relay->options.once &&
+         relay->apply_ledger == NULL && trilha_relay_may_claim(round->worker) && !relay->options.once &&
          trilha_claim_schedule_has_caught_up(&round->schedule) && !round->gate.failing && !round->gate.any_throttled &&
          !round->has_unread_lease && round->budget.wary_until_ms <= trilha_clock_monotonic_ns() / 1000000;
 }

@@ -52,6 +52,8 @@ trilha_relay_health trilha_relay_health_of(trilha_relay *relay) {
     health.transient = relay->workers[i].failure_is_transient;
   }
   pthread_mutex_unlock(&relay->lock);
+  if (health.code[0] == '\0' && trilha_relay_is_overdue_for_replacement(relay))
+    health = (trilha_relay_health){.code = "DECLARATION_STALE"};
   for (size_t i = 0; i < relay->options.transport_count; i++) health.unrouted[i] = atomic_load(&relay->unrouted[i]);
   return health;
 }
@@ -104,7 +106,7 @@ trilha_status trilha_relay_supervise(trilha_relay_worker *worker, trilha_error *
 
 /* A build's next destination may not exist before an operator adds its route, and the former one must go on. */
 bool trilha_relay_awaits_route(const trilha_relay *relay, const trilha_error *why) {
-  return (relay->hosted || relay->build.size > 0) && strcmp(why->code, "DESTINATION_UNKNOWN") == 0;
+  return (relay->hosted || relay->build_id[0] != '\0') && strcmp(why->code, "DESTINATION_UNKNOWN") == 0;
 }
 
 static atomic_bool *unrouted_of(const trilha_relay_round *round) {

@@ -48,8 +48,7 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
 }
 
 static bool may_claim(const trilha_relay_round *round) {
-  return trilha_relay_takes_more(round->worker->relay) && !round->worker->erasures.due &&
-         round->postponed != TRILHA_POSTPONE_BOTH;
+  return trilha_relay_may_claim(round->worker) && round->postponed != TRILHA_POSTPONE_BOTH;
 }
 
 static trilha_status after_claim(trilha_relay_round *round, trilha_status status, trilha_error *err) {
@@ -70,7 +69,8 @@ static trilha_status adopt(trilha_relay_round *round, trilha_error *err) {
 
 static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
-  if (trilha_relay_stops(relay) || trilha_deadline_passed(trilha_relay_prefetch_expiry(round)))
+  if (trilha_relay_stops(relay) || trilha_relay_is_stale(relay) ||
+      trilha_deadline_passed(trilha_relay_prefetch_expiry(round)))
     trilha_relay_give_back(round);
   trilha_relay_renew_waiting(round);
   trilha_relay_renew_calls(round);
@@ -345,6 +345,9 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     if (status == TRILHA_OK && may_apply_erasures(w)) status = trilha_relay_apply_erasures(w, &own);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
     if (status == TRILHA_OK) trilha_relay_worker_passed(w);
+    /* Not before its lanes are given back: a declaration takes a leased lane for a delivery, and then ignores `from`.
+     */
+    if (trilha_relay_is_stale(relay) && sum_of(w, false) == sum_of(w, true)) trilha_relay_ask_for_replacement(relay);
     if (status != TRILHA_OK) {
       const bool transient = passes_by_itself(relay, status, &own);
       trilha_relay_worker_failed(w, &own, transient);

@@ -1,4 +1,4 @@
-// A .NET application whose handlers are its argument. Each line of its input enqueues a message.
+// A .NET application whose handlers are its argument. Each line of its input enqueues a message, or asks for its health.
 using System.Text.Json;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -42,10 +42,14 @@ catch (Exception error)
 DbContextOptionsBuilder UseStore(DbContextOptionsBuilder options) =>
     settings.Store.StartsWith("Data Source") ? options.UseSqlite(settings.Store) : options.UseNpgsql(settings.Store);
 
-static void Declare(TrilhaBuilder<ShopDb> trilha, Declared[] handlers)
+void Declare(TrilhaBuilder<ShopDb> trilha, Declared[] handlers)
 {
     foreach (var handler in handlers)
         handler.AddTo(trilha);
+    if (settings.HasSchedule)
+        trilha.Schedule("paid", "* * * * * *", "UTC", at => new OrderPaid(
+            new("0", (int)at.ToUnixTimeSeconds(), 0, "")
+        ));
 }
 
 // Applies the operations that `dotnet ef migrations add` would write for this release.
@@ -74,6 +78,12 @@ void Answer(IServiceProvider services)
 {
     while (Console.ReadLine() is { } line)
     {
+        if (line == "health")
+        {
+            var findings = services.GetRequiredService<TrilhaRelay>().CheckHealthAsync().Result;
+            Console.WriteLine($"health: {string.Join(' ', findings.Select(finding => finding.Code))}");
+            continue;
+        }
         var (type, work) = JsonSerializer.Deserialize<Request>(line, json)!;
         var answer = "enqueued";
         try
@@ -92,7 +102,14 @@ void Answer(IServiceProvider services)
     }
 }
 
-sealed record Settings(string Store, bool HasRelay, bool Fails, Declared[] Handlers, Declared[]? MigratesFrom);
+sealed record Settings(
+    string Store,
+    bool HasRelay,
+    bool HasSchedule,
+    bool Fails,
+    Declared[] Handlers,
+    Declared[]? MigratesFrom
+);
 
 sealed record Request(string Type, Work Payload);
 

@@ -67,7 +67,7 @@ static inline trilha_builds_work beat(world *w, const char *worker, const trilha
                                    .threads = 1,
                                    .expected_ms = 600000,
                                    .holds = TRILHA_TEXT("{}"),
-                                   .build = {strstr(of->build.data, "\"build\":\"") + 9, 64},
+                                   .build = of->build,
                                    .steady = steady};
   const trilha_sql_follow_builds_params follow = {.steady = steady};
   trilha_beat_answer answer = {0};

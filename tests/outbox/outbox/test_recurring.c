@@ -11,7 +11,9 @@
 
 #include "base/error.h"
 #include "outbox/declare.h"
+#include "outbox/outbox.h"
 #include "outbox/producer.h"
+#include "store/operator.h"
 #include "support/cases.h"
 #include "support/expect.h"
 #include "trilha/delayed.h"
@@ -19,7 +21,7 @@
 #define HOUR(n)   (INT64_C(1577836800000) + (n)*INT64_C(3600000)) /* of 1 January 2020 */
 #define FUTURE_MS INT64_C(7258118400000)
 
-enum { RACERS = 4, RACED = 20, LIST_SIZE = 512 };
+enum { RACERS = 4, RACED = 20, LIST_SIZE = 512, DAY_MS = 86400000 };
 
 #define REPORT(cron)                                                                           \
   ((trilha_recurring_definition){TRILHA_TEXT("report"), TRILHA_TEXT(cron), TRILHA_TEXT("UTC"), \
@@ -97,6 +99,13 @@ static void assert_sends(const world *w, const char *destination, const char *ho
   assert_string_equal(sent, hours);
 }
 
+/* A relay that runs once may end before it promotes the occurrence that waited. */
+static void assert_sends_in_two_passes(const world *w, const char *destination, const char *hours) {
+  char sent[LIST_SIZE] = "";
+  for (int pass = 0; pass < 2; pass++) trilha_producer_deliver(w->p.f, destination, note_hour, sent);
+  assert_string_equal(sent, hours);
+}
+
 static trilha_status note_schedule(void *user, const trilha_outbox_schedule *s) {
   (void)snprintf(user, LIST_SIZE, "%s|%s|%s%s%s", s->cron.data, s->last_at.size > 0 ? s->last_at.data : "",
                  s->next_at.size > 0 ? s->next_at.data : "", s->waiting ? " waiting" : "",
@@ -142,9 +151,24 @@ static void a_refused_message_leaves_its_occurrence_due(void **state) {
   end(&w);
 }
 
+/* The heartbeat of a worker that stays live, unless `expected_ms` is negative. */
+static void beat(const world *w, const char *destination, trilha_text build, int64_t expected_ms) {
+  char holds[64];
+  (void)snprintf(holds, sizeof holds, "{\"%s\":\"\"}", destination);
+  const trilha_worker_beat said = {.worker = trilha_text_of(destination),
+                                   .destinations = trilha_text_of(destination),
+                                   .threads = 1,
+                                   .expected_ms = expected_ms,
+                                   .holds = trilha_text_of(holds),
+                                   .build = build};
+  CHECKED(w->outbox->store->op->worker_beat(w->outbox->store, &said, &(trilha_beat_answer){0}, error));
+}
+
 static void only_the_latest_waits_until_every_handler_has_finished_the_earlier_one(void **state) {
   world w = begin(state);
   CHECKED(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("slow"), error));
+  beat(&w, "slow", TRILHA_TEXT(""), DAY_MS);
+  beat(&w, "everything", TRILHA_TEXT(""), DAY_MS);
   for (int hour = 1; hour <= 3; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
   assert_sends(&w, "everything", "01 ");
   assert_listed(&w, "0 * * * *|2020-01-01T03:00:00Z|2200-01-01T00:00:00Z waiting");
@@ -170,6 +194,49 @@ static void only_the_latest_waits_until_every_handler_has_finished_the_earlier_o
   assert_sends(&w, "slow", "");
   trilha_producer_run(&w.p, "UPDATE {p}outbox_lane SET state = 'X'");
   assert_sends(&w, "everything", "10 ");
+  end(&w);
+}
+
+/* A build with the schedule, its handler "reports", and a handler "audit" of that type. Each has a worker. */
+static void start_build(const world *w, const char *audited_type) {
+  const trilha_declared items[] = {
+      {.role = TRILHA_ROLE_HANDLER, .type_pattern = TRILHA_TEXT("report.*"), .name = TRILHA_TEXT("reports")},
+      {.role = TRILHA_ROLE_HANDLER, .type_pattern = trilha_text_of(audited_type), .name = TRILHA_TEXT("audit")}};
+  const trilha_declaration declaration = {.items = items, .count = 2, .schedules = &HOURLY, .schedule_count = 1};
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_declared_result result;
+  trilha_producer_run(&w->p, "DELETE FROM {p}outbox_worker");
+  end_builds(w);
+  CHECKED(trilha_outbox_declare(w->outbox, &declaration, &arena, &result, error));
+  beat(w, "reports", result.build, DAY_MS);
+  beat(w, "audit", result.build, DAY_MS);
+}
+
+static void a_handler_that_was_rolled_back_holds_up_no_occurrence(void **state) {
+  world w = begin(state);
+  start_build(&w, "report.due");
+  for (int hour = 1; hour <= 2; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  assert_sends(&w, "reports", "01 ");
+  assert_sends(&w, "reports", "");
+
+  /* The older build has that name too, for another type. */
+  start_build(&w, "order.paid");
+  assert_sends(&w, "reports", "02 ");
+  for (int hour = 3; hour <= 5; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  assert_sends_in_two_passes(&w, "reports", "03 05 ");
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}producer_outbox WHERE destination = 'audit'"),
+                   4);
+  end(&w);
+}
+
+static void a_silent_worker_holds_up_occurrences_only_if_no_other_gets_them(void **state) {
+  world w = begin(state);
+  CHECKED(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("down"), error));
+  beat(&w, "down", TRILHA_TEXT(""), -DAY_MS);
+  for (int hour = 1; hour <= 3; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_message"), 1);
+  beat(&w, "everything", TRILHA_TEXT(""), DAY_MS);
+  assert_sends_in_two_passes(&w, "everything", "01 03 ");
   end(&w);
 }
 
@@ -322,9 +389,7 @@ static void replicas_that_race_leave_the_first_occurrence_and_the_latest(void **
     assert_non_null(outbox);
     trilha_outbox_close(outbox);
   }
-  char sent[LIST_SIZE] = "";
-  for (int pass = 0; pass < 2; pass++) trilha_producer_deliver(*state, "everything", note_hour, sent);
-  assert_string_equal(sent, "01 20 ");
+  assert_sends_in_two_passes(&w, "everything", "01 20 ");
   end(&w);
 }
 
@@ -336,6 +401,8 @@ int main(void) {
       TEST(an_occurrence_is_taken_once_and_not_before_its_time),
       TEST(a_refused_message_leaves_its_occurrence_due),
       TEST(only_the_latest_waits_until_every_handler_has_finished_the_earlier_one),
+      TEST(a_handler_that_was_rolled_back_holds_up_no_occurrence),
+      TEST(a_silent_worker_holds_up_occurrences_only_if_no_other_gets_them),
       TEST(an_occurrence_that_fails_alone_for_a_day_gives_way),
       TEST(a_definition_stays_in_force_while_a_live_build_has_it),
       TEST(a_change_after_downtime_counts_from_the_first_missed_occurrence),

@@ -2,6 +2,8 @@
 #ifndef TRILHA_TESTS_RELAY_BUILDS_H
 #define TRILHA_TESTS_RELAY_BUILDS_H
 
+#include <stdatomic.h>
+
 #include "outbox/declare.h"
 #include "relay/handlers.h"
 #include "relay/sending.h"
@@ -31,7 +33,6 @@ enum { BUILDS_MAX = 12, ITEMS_MAX = 4, DESTINATIONS_MAX = 4, KEYS = 12 };
 typedef struct build {
   trilha_declared items[ITEMS_MAX];
   size_t count;
-  trilha_text text;
   const char *id;
   bool is_live;
 } build;
@@ -49,6 +50,8 @@ typedef struct world {
   const char *refused;                 /* the call that fails, as `calls` has it */
   trilha_status refusal;               /* and how */
   void (*during_call)(struct world *); /* of the next call */
+
+  atomic_int replacements; /* that relays have asked for */
 
   pthread_mutex_t lock;
   trilha_buffer calls; /* "a:k1 b:k2[a>b] ": destination, key, sequence and the moves that are elsewhere */
@@ -104,12 +107,10 @@ static inline trilha_text declare_items(world *w, const build *b) {
 }
 
 static inline build *declare(world *w, const trilha_declared *items, size_t count) {
-  static const char member[] = "\"build\":\"";
   build *b = &w->builds[w->build_count++];
   *b = (build){.count = count, .is_live = true};
   memcpy(b->items, items, count * sizeof *items);
-  b->text = declare_items(w, b);
-  b->id = strstr(b->text.data, member) + strlen(member);
+  b->id = declare_items(w, b).data;
   keep_builds(w);
   return b;
 }
@@ -196,6 +197,11 @@ static inline size_t capacity(void *user, int64_t *ret_again_ms) {
   return TRILHA_RELAY_HANDLER_CLAIM;
 }
 
+static inline bool count_replacement(void *user) {
+  atomic_fetch_add(&((world *)user)->replacements, 1);
+  return true;
+}
+
 /* Without a build it is a plain relay, and else a hosted one. */
 static inline trilha_relay *new_relay(world *w, const build *b, const char *destinations, bool once) {
   trilha_transport transports[DESTINATIONS_MAX];
@@ -214,7 +220,7 @@ static inline trilha_relay *new_relay(world *w, const build *b, const char *dest
   CHECKED(trilha_relay_new(&options, &relay, error));
   if (b == NULL) return relay;
   trilha_relay_host(relay, false);
-  CHECKED(trilha_relay_set_build(relay, b->text, error));
+  CHECKED(trilha_relay_set_build(relay, trilha_text_of(b->id), (trilha_relay_replacer){count_replacement, w}, error));
   if (w->delivers_elsewhere) trilha_relay_deliver_elsewhere(relay);
   return relay;
 }

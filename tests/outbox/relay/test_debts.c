@@ -60,7 +60,7 @@ static void a_returning_handler_gets_what_waited_at_its_end_before_newer_message
   await_owed_finding(w, old, "Shop.SendMail at " OWN_NAME);
 
   const build *again = DECLARE(w, BILLING, MAIL);
-  assert_non_null(strstr(again->text.data, "\"name\":\"" OWN_NAME "\""));
+  assert_true(count(w, "outbox_runs_at WHERE destination_name = '" OWN_NAME "'") > 0);
   enqueue(w, PLACED, "k");
   assert_string_equal(deliver(w, again, "a"), "");
   assert_one_waits(w);

@@ -411,6 +411,11 @@ static void a_handler_that_leaves_a_shared_destination_no_longer_holds_up_its_ne
   assert_string_equal(deliver(w, b, "ba"), "a:k2[a>b] a:k3[a>b] ");
 }
 
+static bool is_replaced(world *w, process p) {
+  trilha_relay_wake(p.relay);
+  return atomic_load(&w->replacements) > 0;
+}
+
 static void a_build_that_was_forgotten_does_not_repeat_a_handler_that_has_moved(void **state) {
   world *w = *state;
   add_route(w, "a");
@@ -419,8 +424,12 @@ static void a_build_that_was_forgotten_does_not_repeat_a_handler_that_has_moved(
   add_route(w, "b");
   const build *b = DECLARE(w, MOVED_LISTENER("b", "Billing", "a"), LISTENER("a", "Mail"));
   enqueue(w, PLACED, "k");
-  assert_string_equal(deliver(w, frozen, "a"), "");
-  assert_int_equal(count(w, "outbox_lane WHERE error_code = 'NO_HANDLER' AND attempts = 0"), 1);
+  const process stale = start(w, frozen, "a");
+  WAIT_UNTIL(is_replaced(w, stale));
+  stop(stale);
+  assert_int_equal(atomic_load(&w->replacements), 1);
+  assert_int_equal(count(w, "outbox_build"), 1);
+  assert_int_equal(count(w, "outbox_lane WHERE state = 'R' AND attempts = 0 AND error_code IS NULL"), 2);
   assert_string_equal(deliver(w, b, "b"), "b:k1 ");
   const process p = start(w, b, "a");
   WAIT_UNTIL(count(w, "outbox_lane") == 0);

@@ -47,7 +47,7 @@ internal sealed class OutboxRelay(
     public IReadOnlyDictionary<string, Receiver> Receivers { get; private set; } =
         ReadOnlyDictionary<string, Receiver>.Empty;
 
-    /// <summary>Why the relay has not started.</summary>
+    /// <summary>Why the relay has not started or restarted.</summary>
     public RelayFinding? Finding { get; private set; }
 
     /// <summary>The mistake in the code for which the outbox has refused the last declaration.</summary>
@@ -117,6 +117,13 @@ internal sealed class OutboxRelay(
         }
         using (ExecutionContext.SuppressFlow())
             _ = Task.Run(() => RetryAsync(handle, stopping), stopping);
+    }
+
+    /// <summary>Replaces the relay in the background, once a new declaration has succeeded.</summary>
+    public void Restart(RelayHandle handle, CancellationToken stopping)
+    {
+        attempt = TryDeclareAsync();
+        _ = Task.Run(() => RetryAsync(handle, stopping), stopping);
     }
 
     public void Wake(RelayHandle handle)
@@ -194,7 +201,8 @@ internal sealed class OutboxRelay(
     private void Run(RelayHandle handle, Declared declared)
     {
         Receivers = declared.Receivers;
-        Volatile.Write(ref id, handle.StartRelay(declared.Relay, token));
+        if (Interlocked.Exchange(ref id, handle.StartRelay(declared.Relay, token)) is > 0 and var replaced)
+            handle.Stop(replaced);
         Finding = null;
         started.TrySetResult();
     }

@@ -268,7 +268,14 @@ internal sealed class RelayService(
         switch (item)
         {
             case RelayItem.Offered(var id, var token, var message):
-                relay.Dispatcher.Start(id, outboxes[token].Receivers[message.Destination], message);
+                // A relay that is being replaced can offer a message of a destination that its successor lacks.
+                if (outboxes[token].Receivers.TryGetValue(message.Destination, out var receiver))
+                    relay.Dispatcher.Start(id, receiver, message);
+                else
+                    relay.Handle.Withdraw(id);
+                break;
+            case RelayItem.Stale(var token):
+                outboxes[token].Restart(relay.Handle, stopping.Token);
                 break;
             case RelayItem.Overdue(var id):
                 relay.Dispatcher.Cancel(id, abandoned: false);

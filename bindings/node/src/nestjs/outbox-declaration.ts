@@ -1,4 +1,4 @@
-// Declares the handlers and routes of one OutboxModule: before the providers' hooks, and again when its relay starts.
+// Declares the handlers and routes of one OutboxModule: before the providers' hooks, and whenever its relay starts.
 import { TrilhaError } from '../foundation/errors.js';
 import { clearInterval, now, setInterval, sleep, within } from '../foundation/timers.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
@@ -132,7 +132,13 @@ export class OutboxDeclaration {
     // A limit must name what the code names, and a mistake must stop the start before it retires anything.
     relayLimits(this.#session, unplaced);
     inFlightArguments(unplaced);
-    const startDeclared = (result: DeclarationResult): RunningRelay => start(this.#placed(options, result));
+    const startDeclared = (result: DeclarationResult): RunningRelay => {
+      const relay = start(this.#placed(options, result));
+      const again = (): Promise<Outcome> => this.#attemptAgain(relay);
+      // A test's mock starts none.
+      if (relay instanceof RunningRelay) relay.onStale = () => void this.#replace(relay, again(), again, startDeclared);
+      return relay;
+    };
     if (this.#settings.installs) {
       await this.#renewing;
       return startDeclared(await this.#insist(false));
@@ -142,20 +148,32 @@ export class OutboxDeclaration {
     if (result !== undefined && !(result instanceof TrilhaError)) return startDeclared(result);
     // This relay reports what the outbox lacks, in the log and in health().
     const handlers = Object.fromEntries(Object.keys(unplaced.handlers ?? {}).map((name) => [name, giveBack]));
-    void this.#replace(start({ ...unplaced, handlers }), attempt, startDeclared);
+    this.#undeclared = 'the outbox has not answered';
+    void this.#replace(start({ ...unplaced, handlers }), attempt, () => this.#attempt(false), startDeclared);
     return undefined;
+  }
+
+  /** A running process outlasts a refusal, whose cause may be another application. The relay itself logs an outage. */
+  #attemptAgain({ name }: RunningRelay): Promise<Outcome> {
+    return this.#declare(false).catch((error: TrilhaError) => {
+      const { kind, code } = error;
+      const message = `${name} cannot restart, and keeps trying: ${error.message}`;
+      if (code !== this.#undeclared && kind !== 'unavailable' && !this.#session.closing)
+        this.#session.log({ level: 'error', name: 'relay.failed', message, fields: { code } });
+      return error;
+    });
   }
 
   async #replace(
     waiting: RunningRelay,
     first: Promise<Outcome>,
+    again: () => Promise<Outcome>,
     startDeclared: (result: DeclarationResult) => RunningRelay,
   ): Promise<void> {
     const hasEnded = (): boolean => waiting.stopping || waiting.failure !== undefined || this.#session.closing;
-    this.#undeclared = 'the outbox has not answered';
     try {
       let result = await first;
-      for (; result instanceof TrilhaError; result = await this.#attempt(false)) {
+      for (; result instanceof TrilhaError; result = await again()) {
         this.#undeclared = result.code;
         await (waiting.ended
           ? sleep(RETRY_MS)

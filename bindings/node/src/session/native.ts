@@ -23,6 +23,7 @@ export const enum ItemKind {
   Ended,
   Closed,
   Overdue,
+  Stale,
 }
 
 /** An item with a `slot` and no `json` has the same event as the last item of this batch with that slot. */

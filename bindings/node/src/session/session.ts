@@ -107,6 +107,8 @@ export interface Receiver {
   inheritsContext?: boolean;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
+  /** A relay with a build claims nothing more. */
+  stale?(): void;
 }
 
 /** An outbox that this bus has installed or relayed. */
@@ -624,6 +626,8 @@ export class Session implements Acknowledger {
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
       case ItemKind.Diagnostic:
         return error === undefined ? this.#logFromLibrary(JSON.parse(json as string) as Diagnostic) : undefined;
+      case ItemKind.Stale:
+        return this.#receivers.get(token)?.stale?.();
       case ItemKind.Ended:
         this.#workers--;
         this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));

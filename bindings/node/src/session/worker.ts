@@ -18,6 +18,8 @@ export class RunningWorker implements Worker {
   ended = false;
   stopping = false;
   failure: TrilhaError | undefined;
+  /** Called when a relay must be replaced after another declaration. */
+  onStale: (() => void) | undefined;
   readonly #stop: () => void;
 
   constructor(
@@ -38,7 +40,8 @@ export class RunningWorker implements Worker {
     this.name = name;
     this.done = promise;
     this.done.catch(() => undefined); // logged above, so nobody has to await it
-    ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended }));
+    const stale = (): void => this.onStale?.();
+    ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended, stale }));
   }
 
   async stop(): Promise<void> {

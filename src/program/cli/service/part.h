@@ -75,6 +75,7 @@ struct trilha_part {
   trilha_foreground *foreground;  /* NULL in the service */
   trilha *log;                    /* set by trilha_part_open_log() */
   atomic_bool is_ready;           /* a consumer has its cursors, or a worker has tried to declare its routes */
+  atomic_bool runs_again;         /* its `run` ends only to be repeated at once */
   void *state;                    /* the kind's own */
 };
 

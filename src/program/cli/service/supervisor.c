@@ -165,7 +165,7 @@ static void run_in_foreground(runner *r) {
 
 static void run_with_restarts(runner *r) {
   trilha_supervisor *s = r->supervisor;
-  const trilha_part *part = &r->planned->part;
+  trilha_part *part = &r->planned->part;
   await_start(r);
   int64_t pause_ms = TRILHA_PART_RESTART_MS_MIN;
   for (bool announce = true; !is_stopping(r);) {
@@ -173,12 +173,13 @@ static void run_with_restarts(runner *r) {
     uint64_t wave = current_wave(s);
     trilha_deadline stable = trilha_deadline_in_ms(TRILHA_PART_RESTART_MS_MAX);
     bool failed = run_once(r, announce, &error) != TRILHA_OK;
+    announce = failed;
+    if (atomic_exchange(&part->runs_again, false) && !failed) continue;
     if (is_stopping(r) || (!failed && part->spec.interval_ms == 0)) break;
     if (!failed || trilha_deadline_passed(stable)) pause_ms = TRILHA_PART_RESTART_MS_MIN;
     if (failed) log_failure(r, &error, pause_ms);
     rest(r, failed ? &error : NULL, failed ? pause_ms : part->spec.interval_ms, wave);
     if (failed) pause_ms = 2 * pause_ms < TRILHA_PART_RESTART_MS_MAX ? 2 * pause_ms : TRILHA_PART_RESTART_MS_MAX;
-    announce = failed;
   }
   trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.part_ended", "a part ended", NULL);
 }

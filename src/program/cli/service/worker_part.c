@@ -209,6 +209,20 @@ static trilha_status find_ledger(trilha_part *part, trilha_relay_ledger *ret_led
   return TRILHA_OK;
 }
 
+static void stop_worker(trilha_part *part) {
+  worker *w = part->state;
+  trilha_relay_stop(atomic_load(&w->relay));
+}
+
+/* As at a reload, the announcement keeps the routes between the two relays. The next run reports any error. */
+static bool replace_relay(void *user) {
+  trilha_part *part = user;
+  (void)!announce_worker(part, false, &(trilha_error){0});
+  atomic_store(&part->runs_again, true);
+  stop_worker(part);
+  return true;
+}
+
 static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
   trilha_foreground *foreground = part->foreground;
@@ -236,7 +250,8 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
-  if (w->serves.build.size > 0) status = trilha_relay_set_build(relay, w->serves.build, error);
+  if (w->serves.build.size > 0)
+    status = trilha_relay_set_build(relay, w->serves.build, (trilha_relay_replacer){replace_relay, part}, error);
   if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
   const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
@@ -244,11 +259,6 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   status = trilha_relay_run(relay, error);
   if (foreground != NULL && status == TRILHA_OK) report(part, relay, &options.outbox);
   return in_source(part, "delivering", status, error);
-}
-
-static void stop_worker(trilha_part *part) {
-  worker *w = part->state;
-  trilha_relay_stop(atomic_load(&w->relay));
 }
 
 static void close_worker(trilha_part *part) {

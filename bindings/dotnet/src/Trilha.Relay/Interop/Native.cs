@@ -19,6 +19,7 @@ internal static unsafe partial class Native
         Ended = 5,
         Closed = 6,
         Overdue = 7,
+        Stale = 8,
     }
 
     public enum Outcome
@@ -146,6 +147,9 @@ internal static unsafe partial class Native
         out long id,
         Error* error
     );
+
+    [LibraryImport(Library)]
+    public static partial int trilha_async_stop(RelayHandle handle, long id, Error* error);
 
     [LibraryImport(Library)]
     public static partial void trilha_async_wake_relay(RelayHandle handle, long id);

@@ -28,6 +28,9 @@ internal abstract record RelayItem
     /// <summary>The handler should stop, and the message will come again.</summary>
     public sealed record Abandoned(ulong Id) : RelayItem;
 
+    /// <summary>The relay claims nothing more, and must be replaced after another declaration.</summary>
+    public sealed record Stale(int Token) : RelayItem;
+
     public sealed record Logged(LogLevel Level, Diagnostic Diagnostic) : RelayItem;
 
     public sealed record Ended(string Schema, TrilhaException Error) : RelayItem;
@@ -152,6 +155,9 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         );
         return TakeJson<TResult>(json);
     }
+
+    /// <summary>Its running handlers finish.</summary>
+    public void Stop(long relay) => IfOpen(() => _ = Native.trilha_async_stop(this, relay, null));
 
     public void Wake(long relay) => IfOpen(() => Native.trilha_async_wake_relay(this, relay));
 
@@ -346,6 +352,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             ),
             Native.Kind.Overdue => new RelayItem.Overdue(item->delivery),
             Native.Kind.Abandoned => new RelayItem.Abandoned(item->delivery),
+            Native.Kind.Stale => new RelayItem.Stale((int)item->token),
             Native.Kind.Diagnostic => new RelayItem.Logged(
                 LogLevel.Debug + *item->diagnostic,
                 TakeJson<Diagnostic>(Native.trilha_diagnostic_to_json(item->diagnostic))
