@@ -139,6 +139,21 @@ test('unawaited nested transactions that await each other fail with their parent
   await shop.has('k', 0, 0);
 });
 
+test("an effect in TypeORM's own transaction may nest a transaction() after the effect beside it has ended", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = await shop.typeorm();
+  const inbox = new Inbox(db, INBOX);
+  const begun = Promise.withResolvers<void>();
+  const second = async (): Promise<void> => {
+    await sleep(1, begun.resolve());
+    await transaction(db, (tx) => tx.save('effect', { note: 'k' }));
+  };
+  await db.transaction((tx) =>
+    Promise.all([inbox.accept(tx, received('a'), () => begun.promise), inbox.accept(tx, received('b'), second)]),
+  );
+  await shop.has('k', 1, 0);
+});
+
 test('a client of another database is refused by name', async () => {
   const db = new DataSource({ type: 'mysql', database: 'never connected', driver: { createPool: undo } });
   await assert.rejects(transaction(db, ignore), /driver is mysql/);

@@ -34,6 +34,7 @@ export function describeJoining(name: string, store: (typeof STORES)[number], op
       oneConnection: store === 'sqlite',
       own: !synchronous,
       callback: !synchronous,
+      ownIsNested: name === 'pg',
     });
   });
 }

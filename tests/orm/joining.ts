@@ -26,6 +26,8 @@ interface Abilities {
   own: boolean;
   /** That transaction is a method that takes a callback. */
   callback: boolean;
+  /** The library has none, so `own` is a nested transaction(), which rejects with its parent. */
+  ownIsNested?: boolean;
 }
 
 export const ignore = (): void => undefined;
@@ -164,7 +166,7 @@ export function testJoining(site: () => Site, abilities: Abilities): void {
     const unawaited: Promise<unknown>[] = [];
     const failing = transaction(db, () => {
       unawaited.push(insert(db, key));
-      if (abilities.callback) unawaited.push(own((tx) => insert(tx, key)));
+      if (abilities.callback && !abilities.ownIsNested) unawaited.push(own((tx) => insert(tx, key)));
       undo();
     });
     await assert.rejects(failing, /undone/);

@@ -55,7 +55,9 @@ export function inSavepoint<R>(
  * may be another request that only shares a queue with that work, and must not take a savepoint for a commit.
  */
 export async function requireParent(scope: Scope, outer: readonly Part[]): Promise<void> {
-  const isAwaited = outer.some(({ state }) => state !== 'kept') || Boolean(scope.savepoints?.guests.size);
+  // Several effects can share an adopted transaction, whose commit is somebody else's.
+  const isAwaited =
+    scope.adopted || outer.some(({ state }) => state !== 'kept') || Boolean(scope.savepoints?.guests.size);
   if (scope.hasWorkEnded && !isAwaited) await awaitOutcome(scope);
   if (scope.state !== 'failed' && outer.every(({ state }) => state !== 'undone')) return;
   throw undoneError();

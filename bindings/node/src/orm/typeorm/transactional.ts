@@ -8,7 +8,7 @@ import { undoneError } from '../../transaction/nested.js';
 import { type Scope, frameOn, leaveTransactions, outsideTransactions, workingScope } from '../../transaction/scope.js';
 import { wrapIfPresent } from '../../transaction/wrap-method.js';
 import type { AmbientSource } from '../adapter.js';
-import type { DataSource } from './objects.js';
+import { type DataSource, dataSourceOf } from './objects.js';
 
 interface Library {
   getDataSourceByName(name: string | undefined): unknown;
@@ -47,7 +47,7 @@ function withoutTransaction(source: DataSource, work: () => Promise<unknown>): P
   let library: Library | undefined;
   try {
     library = createRequire(__filename)('typeorm-transactional') as Library;
-    if (library.getDataSourceByName(connectionName) !== source) library = undefined;
+    if (library.getDataSourceByName(connectionName) !== dataSourceOf(source.manager)) library = undefined;
   } catch {
     library = undefined;
   }
