@@ -11,8 +11,8 @@ def change(world, sqlite, postgresql, outboxes=("",)):
     world.store.sql(*(statement.replace("{outbox}", f"{{{outbox}}}") for outbox in outboxes))
 
 
-def change_outboxes(world, *statements):
-    world.store.sql(*(each.replace("{p}", f"{{{outbox}}}") for outbox in OUTBOXES for each in statements))
+def change_outboxes(world, *statements, outboxes=OUTBOXES):
+    world.store.sql(*(each.replace("{p}", f"{{{outbox}}}") for outbox in outboxes for each in statements))
 
 
 def unlocked_lanes(condition):
@@ -20,15 +20,15 @@ def unlocked_lanes(condition):
     return f"ctid = ANY (ARRAY(SELECT ctid FROM {{outbox}}outbox_lane WHERE {condition} FOR UPDATE SKIP LOCKED))"
 
 
-def end_backoffs(world):
+def end_backoffs(world, outboxes=OUTBOXES):
     change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US} AND error_code IS NOT 'COPY_HELD'",
            "UPDATE {outbox}outbox_lane SET due_at = now() WHERE "
-           + unlocked_lanes("state = 'R' AND (failed_at IS NOT NULL OR attempts > 0) AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
+           + unlocked_lanes("state = 'R' AND (failed_at IS NOT NULL OR attempts > 0) AND due_at BETWEEN now() AND now() + interval '1 hour'"), outboxes)
     change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
-           "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
-    change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"))
+           "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", outboxes)
+    change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"), outboxes=outboxes)
     change(world, "UPDATE {outbox}outbox_destination SET crash_pause_until_us = NULL WHERE crash_pause_until_us IS NOT NULL",
-           "UPDATE {outbox}outbox_breaker SET crash_pause_until = NULL WHERE crash_pause_until IS NOT NULL", OUTBOXES)
+           "UPDATE {outbox}outbox_breaker SET crash_pause_until = NULL WHERE crash_pause_until IS NOT NULL", outboxes)
 
 
 def age_failures(world, hours):
@@ -57,6 +57,14 @@ def end_leases(world):
         change(world, f"UPDATE {{core}}{table} SET boot_us = 0", f"UPDATE {{core}}{table} SET expires_at = now() WHERE expires_at > now()")
     change(world, "UPDATE {core}service_instance SET seen_us = seen_us - 60000000",
            "UPDATE {core}service_instance SET seen_at = seen_at - interval '1 min'")
+
+
+def forget_workers(world, outbox):
+    """Days pass for its leases and heartbeats, so the next worker that starts forgets those that stay silent."""
+    change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'L'",
+           "UPDATE {outbox}outbox_lane SET due_at = now() WHERE " + unlocked_lanes("state = 'L'"), (outbox,))
+    change(world, "UPDATE {outbox}outbox_worker SET expected_us = 0", "UPDATE {outbox}outbox_worker SET expected_by = 'epoch'", (outbox,))
+    change(world, "UPDATE {outbox}outbox_build SET starts_us = NULL", "UPDATE {outbox}outbox_build SET starts_until = NULL", (outbox,))
 
 
 def pass_days(world, days):

@@ -23,7 +23,7 @@ on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
 # What needs a server of its own is left to `make simulate`.
-SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events"}
+SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events", "shop"}
 # The cases with a seed draw only from these files. After a change to an operation, or to this list, run them twenty times on a busy machine.
 PROVEN = {f"operations.{name}" for name in ("api", "checks", "deploys", "handlers", "node", "operators", "traffic")}
 UNPROVEN = SERVERS | {name for name, each in registry.OPERATIONS.items() if each.run.__module__ not in PROVEN}
@@ -178,6 +178,48 @@ def test_an_answer_that_is_incomplete_is_caught():
     assert "does not bring back" in violation_with("archive recover", "find . -name '*.parquet' -delete", *restored)
     unmounted = PUBLISH, PUBLISH, "archive()", "lose_archive()", PUBLISH, "archive()"
     assert "was unreachable" in violation_with("archive run", 'real archive adopt --allow-missing --yes; real "$@"', *unmounted)
+
+
+def shop_violation_with(damage, *steps, patience_s=10):
+    """Runs the steps in a database whose schema `damage` has changed."""
+    if not installation.addon:
+        tap.skip("the addon was not built: run tools/install-tools node")
+    script = history.parse("\n".join(["setup(options=('node', 'shop'))", *steps]))
+
+    def damaged(world):
+        world.store.sql(*damage)
+        yield from script.steps
+    usual_s, installation.patience_s = installation.patience_s, patience_s
+    try:
+        return str(history.run(installation, script.setup, damaged).violation)
+    finally:
+        installation.patience_s = usual_s
+
+
+DEPLOY = "deploy_shop(renamed={0}, audits={1}, searches={0}, beside_old=False)"
+RENAME_AND_BACKFILL = DEPLOY.format(False, False), "place_orders()", "stop_shop(newest=True)", DEPLOY.format(True, False), "place_orders()"
+IGNORE = "CREATE TRIGGER damage BEFORE INSERT ON {shop}outbox_%s BEGIN SELECT RAISE(IGNORE); END"
+
+
+@on_sqlite
+def test_a_schedule_that_waits_for_an_absent_handler_is_caught():
+    waits_for_all = ("DROP VIEW {shop}outbox_schedule_running", "CREATE VIEW {shop}outbox_schedule_running AS SELECT a.name "
+                     "FROM {shop}outbox_schedule_awaited a JOIN {shop}outbox_lane l USING (destination, aggregate_id)")
+    found = shop_violation_with(waits_for_all, DEPLOY.format(False, True), "stop_shop(newest=True)", DEPLOY.format(False, False))
+    assert "report gets no more occurrences" in found, found
+
+
+@on_sqlite
+def test_a_move_that_adds_no_route_is_caught():
+    to_books = "route WHEN NEW.destination = (SELECT destination FROM {shop}outbox_destination WHERE name = 'books')"
+    found = shop_violation_with([IGNORE % to_books], *RENAME_AND_BACKFILL)
+    assert "ledger lacks an order" in found, found
+
+
+@on_sqlite
+def test_a_backfill_that_is_not_stored_is_caught():
+    found = shop_violation_with([IGNORE % "backfill"], *RENAME_AND_BACKFILL, patience_s=installation.patience_s)
+    assert "search skips" in found, found
 
 
 @on_sqlite

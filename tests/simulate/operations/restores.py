@@ -16,7 +16,7 @@ from model import ABSENT, COLONIES, DESTINATIONS, LOG, LOST, OUTBOXES, PLACED, S
 from operations import archive, keys, operators, owner
 from operations.deploys import KILLED, REFUSED_RELOAD, migrate
 from operations.keys import WENT_BACK
-from registry import hook, operation
+from registry import HOOKS, hook, operation
 from world import Cause
 
 REASON = ("--reason", "disk failure")
@@ -62,6 +62,8 @@ class Moment:
 def stop_everything(world):
     owner.end_snapshot(world)
     world.stop_services()
+    for each in HOOKS["stop"]:
+        each(world)
     world.causes.pop(REFUSED_RELOAD, None)
 
 
