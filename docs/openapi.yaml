@@ -2475,13 +2475,32 @@ components:
         retired: {type: boolean, description: It only handles what waits}
         destination: {type: string, description: 'Where it gets new messages; another name before a move has begun, or after a rollback'}
         workers: {type: string, description: 'The running workers that declare it, separated by a comma and a space'}
+    OutboxLimits:
+      type: object
+      description: The settings that a destination's handlers have of their own. 0 keeps the outbox's
+      required: [destination, workers, timeout_ms, max_attempts, retry_for_ms, initial_backoff_ms, max_backoff_ms, concurrency, rate_max, rate_period_ms, rate_per_tenant, waiting_for_rate]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        workers: {type: string, description: 'The running workers that have these values, separated by a comma and a space'}
+        timeout_ms: {type: integer, minimum: 0, description: The longest of its handlers}
+        max_attempts: {type: integer, minimum: 0}
+        retry_for_ms: {type: integer, minimum: 0}
+        initial_backoff_ms: {type: integer, minimum: 0}
+        max_backoff_ms: {type: integer, minimum: 0}
+        concurrency: {type: integer, minimum: 0}
+        rate_max: {type: integer, minimum: 0}
+        rate_period_ms: {type: integer, minimum: 0}
+        rate_per_tenant: {type: boolean}
+        waiting_for_rate: {type: boolean, description: 'A message is due, and waits for the rate limit'}
     OutboxWorkers:
       type: object
-      required: [linhas, handlers]
+      required: [linhas, handlers, limits]
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/OutboxWorker'}}
         handlers: {type: array, items: {$ref: '#/components/schemas/OutboxHandler'}}
+        limits: {type: array, items: {$ref: '#/components/schemas/OutboxLimits'}}
     OutboxReason:
       type: object
       required: [reason]

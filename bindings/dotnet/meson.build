@@ -27,6 +27,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'replica-migrations' : ['ReplicaMigration'],
     'outboxes' : ['SharedOutbox'],
     'destinations' : ['Destination'],
+    'limits' : ['HandlerLimit'],
     'routing' : ['Routing'],
     'added-handlers' : ['AddedHandler'],
     'moved-handlers' : ['MovedHandler'],

@@ -60,6 +60,7 @@ if get_option('tests')
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['deployments', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['handler-limits', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['schedules', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -600,9 +600,29 @@ export interface OutboxHandler {
   workers: string;
 }
 
+/** The settings that a destination's handlers have of their own. 0 keeps the outbox's */
+export interface OutboxLimits {
+  destination: string;
+  /** The running workers that have these values, separated by a comma and a space */
+  workers: string;
+  /** The longest of its handlers */
+  timeout_ms: number;
+  max_attempts: number;
+  retry_for_ms: number;
+  initial_backoff_ms: number;
+  max_backoff_ms: number;
+  concurrency: number;
+  rate_max: number;
+  rate_period_ms: number;
+  rate_per_tenant: boolean;
+  /** A message is due, and waits for the rate limit */
+  waiting_for_rate: boolean;
+}
+
 export interface OutboxWorkers {
   linhas: OutboxWorker[];
   handlers: OutboxHandler[];
+  limits: OutboxLimits[];
 }
 
 export interface OutboxDrained {

@@ -262,6 +262,9 @@ CREATE FUNCTION billing.outbox_cancel_delayed_outcome(tenant_id text, delay_key 
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_share bigint, p_share_tenants text[], p_shares bigint[], p_known_only boolean DEFAULT false) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_share bigint, p_share_tenants text[], p_shares bigint[], p_known_only boolean, p_limits jsonb) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -274,6 +277,9 @@ CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quo
 CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started timestamp with time zone) RETURNS bigint
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_grants jsonb, p_probe_ms bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_grants jsonb, p_probe_ms bigint, p_limits jsonb) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -290,6 +296,9 @@ CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_fligh
 CREATE FUNCTION billing.outbox_claim_skip(p_destination smallint, p_from text, p_before text, p_limit bigint, p_at timestamp with time zone, OUT last_tenant text, OUT skipped bigint) RETURNS record
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_aggregate bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_aggregate bigint, p_limits jsonb) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -649,6 +658,12 @@ CREATE FUNCTION billing.outbox_ledger_compare(p_erasures jsonb, OUT recorded boo
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_limits() RETURNS TABLE(destination text, workers text, limits jsonb, is_waiting boolean)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_limits_room(p_limits jsonb, p_throttled boolean) RETURNS bigint
+    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_log_erases(p_versions bigint) RETURNS boolean
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -834,6 +849,10 @@ CREATE FUNCTION billing.outbox_quotas() RETURNS TABLE(destination text, quota bi
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_rate_charge(p_destination smallint, p_limits jsonb, p_tenant text, p_throttled boolean, p_lanes bigint) RETURNS void
+    LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_rate_room(p_limits jsonb, p_tenant text, p_throttled boolean, p_at timestamp with time zone) RETURNS bigint
+    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_receipt_add(p_message uuid, p_destination text, p_fact text, p_revision bigint, p_operation text, p_stated_at timestamp with time zone, p_source text, p_user text, p_note text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1080,6 +1099,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, jsonb, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim_granted(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, jsonb, bigint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_wake_failed_heads(text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_set_hung(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
@@ -1112,6 +1132,12 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'inbox_order', '', 'SELECT', ''),
     ('function', 'inbox_fault(text, text, uuid, text)', '', 'EXECUTE', ''),
     ('function', 'inbox_keep_lanes(uuid)', '', 'EXECUTE', ''),
+    ('table', 'outbox_rate', '', 'SELECT', ''),
+    ('function', 'outbox_limits_room(jsonb, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_rate_room(jsonb, text, boolean, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_rate_charge(smallint, jsonb, text, boolean, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_worker_set_limits(text, jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_limits()', 'relay,operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_handler_place', '', 'SELECT', ''),
     ('function', 'outbox_handler_places()', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_attempt', '', 'SELECT', ''),
@@ -1151,6 +1177,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, text, bigint, text[], timestamptz[], timestamptz[], bigint, text[], bigint[], boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, text, bigint, text[], timestamptz[], timestamptz[], bigint, text[], bigint[], boolean, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint, text[], text[], text[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -1413,6 +1440,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_count_crashes(tid[], bigint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_next_suspect(text, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_suspect_accompanied(text, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_space_crashes(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_suspects()', 'relay,operator,reader', 'EXECUTE', ''),
@@ -1859,6 +1887,9 @@ CREATE FUNCTION billing.outbox_worker_set_hung(p_worker text, p_calls jsonb) RET
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_worker_set_ledger(p_worker text, p_has_ledger boolean) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_worker_set_limits(p_worker text, p_limits jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_workers() RETURNS TABLE(worker text, status text, destinations text, threads bigint, leases bigint, started_at timestamp with time zone, seen_at timestamp with time zone, expected_by timestamp with time zone, drain_at timestamp with time zone, drain_user text, drain_reason text)
@@ -2334,7 +2365,8 @@ CREATE TABLE billing.outbox_worker (
     quota_per_thread boolean,
     hung_calls jsonb,
     has_ledger boolean,
-    build text
+    build text,
+    limits jsonb
 )
 WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS
@@ -2686,6 +2718,14 @@ CREATE VIEW billing.outbox_purged_last AS
            FROM billing.outbox_lost x
           WHERE ((x.destination = p.destination) AND (x.aggregate_id = p.aggregate_id) AND (x.aggregate_sequence <= p.last_sequence)))) AS lost
    FROM billing.outbox_purged p;
+CREATE TABLE billing.outbox_rate (
+    destination_name text NOT NULL COLLATE pg_catalog."C",
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    expires_at timestamp with time zone NOT NULL,
+    throttled boolean NOT NULL,
+    claimed_at timestamp with time zone NOT NULL,
+    messages bigint NOT NULL
+);
 CREATE TABLE billing.outbox_receipt (
     id bigint NOT NULL,
     message_id uuid NOT NULL,
@@ -3077,6 +3117,8 @@ ALTER TABLE ONLY billing.outbox_purge_schedule
     ADD CONSTRAINT outbox_purge_schedule_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_purged
     ADD CONSTRAINT outbox_purged_pkey PRIMARY KEY (aggregate_id, destination);
+ALTER TABLE ONLY billing.outbox_rate
+    ADD CONSTRAINT outbox_rate_pkey PRIMARY KEY (destination_name, tenant_id, expires_at, throttled);
 ALTER TABLE ONLY billing.outbox_receipt
     ADD CONSTRAINT outbox_receipt_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_renumbered
@@ -3135,6 +3177,7 @@ CREATE UNIQUE INDEX outbox_operation_discarded ON billing.outbox_operation USING
 CREATE INDEX outbox_operation_message ON billing.outbox_operation USING btree (message_id);
 CREATE INDEX outbox_operation_resent ON billing.outbox_operation USING btree (aggregate_id) WHERE (action = 'trilha.outbox-message.resent'::text);
 CREATE INDEX outbox_purged_due ON billing.outbox_purged USING btree (delivered_at, aggregate_id);
+CREATE INDEX outbox_rate_expiry ON billing.outbox_rate USING btree (destination_name, expires_at);
 CREATE INDEX outbox_receipt_applied ON billing.outbox_receipt USING btree (id) WHERE (fact = 'Applied'::text);
 CREATE INDEX outbox_receipt_message ON billing.outbox_receipt USING btree (message_id, destination, id);
 CREATE UNIQUE INDEX outbox_receipt_once ON billing.outbox_receipt USING btree (aggregate_id, aggregate_sequence, destination, revision, fact) WHERE (fact = ANY (ARRAY['Received'::text, 'Applied'::text]));

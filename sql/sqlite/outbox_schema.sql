@@ -1361,6 +1361,18 @@ SELECT p.aggregate_id, p.destination, p.last_sequence,
         AND x.aggregate_sequence <= p.last_sequence) AS lost
 FROM billing_outbox_purged p;
 
+CREATE TABLE billing_outbox_rate (
+    destination_name TEXT    NOT NULL,
+    tenant_id        TEXT    NOT NULL, -- '' unless the limit is for each tenant
+    expires_us       INTEGER NOT NULL, -- two periods after the slot, which it identifies
+    throttled        INTEGER NOT NULL, -- they are of throttled tenants
+    claimed_us       INTEGER NOT NULL, -- the slot's last claim
+    messages         INTEGER NOT NULL,
+    CONSTRAINT outbox_rate_pkey PRIMARY KEY (destination_name, tenant_id, expires_us, throttled)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_rate_expiry ON billing_outbox_rate (destination_name, expires_us);
+
 CREATE TABLE billing_outbox_receipt (
     id                 INTEGER NOT NULL PRIMARY KEY,
     message_id         TEXT    NOT NULL,
@@ -1480,6 +1492,10 @@ CREATE TRIGGER billing_outbox_reset_insert INSTEAD OF INSERT ON billing_outbox_r
     DELETE FROM billing_inbox_order;
     DELETE FROM billing_inbox_repeat;
     DELETE FROM billing_inbox_answer;
+END;
+
+CREATE TRIGGER billing_outbox_reset_rates INSTEAD OF INSERT ON billing_outbox_reset BEGIN
+    DELETE FROM billing_outbox_rate;
 END;
 
 CREATE VIEW billing_outbox_restore_finished (id, next_sequence) AS
@@ -1987,7 +2003,7 @@ CREATE TABLE billing_outbox_worker (
     drain_user   TEXT,
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
-, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER, build TEXT) STRICT, WITHOUT ROWID;
+, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER, build TEXT, limits TEXT) STRICT, WITHOUT ROWID;
 
 CREATE TRIGGER billing_outbox_worker_ended AFTER DELETE ON billing_outbox_worker WHEN OLD.build <> '' BEGIN
     UPDATE billing_outbox_build

@@ -80,6 +80,13 @@ typedef trilha_status (*trilha_stored_breaker_visit)(void *user, trilha_text des
 /* Copies both texts, cut at a character boundary. */
 void trilha_stored_breaker_set_error(trilha_stored_breaker *breaker, trilha_text code, trilha_text text);
 
+/* The limits of a claim that max_in_flight cannot express. sql/postgres/routines/outbox/limits.sql has the rules. */
+typedef struct trilha_claim_limits {
+  trilha_text json;  /* absent: there are none */
+  bool spans_leases; /* it has a concurrency that several destinations share */
+  bool has_rate, per_tenant;
+} trilha_claim_limits;
+
 typedef struct trilha_claim {
   trilha_text destination;
   trilha_text owner;    /* for operators to see */
@@ -108,6 +115,7 @@ typedef struct trilha_claim {
   /* Not 0: the claim takes only this aggregate's lane, which the statement next_suspect has named. No other claim takes
    * a lane with two or more crashes. */
   int64_t suspect;
+  trilha_claim_limits limits;
 } trilha_claim;
 
 typedef struct trilha_fetch_limits {

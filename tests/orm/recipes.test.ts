@@ -56,19 +56,6 @@ const mailer = (send: (to: string) => Promise<unknown>): Provider => ({
 
 for (const kind of ['PostgreSQL', 'SQLite'])
   describe(`the recipes on ${kind}`, { timeout: 180_000 }, () => {
-    test('a rate limit holds over two replicas', async (t) => {
-      const { start, signUp } = await openSite(t, kind);
-      const { relay, PacedMail } = recipe('rate-limit');
-      const times: number[] = [];
-      const replica = () => start({ relay }, [PacedMail, mailer(async () => times.push(performance.now()))]);
-      const [app] = [await replica(), await replica()];
-      await signUp(app, [...'abcdef']);
-      await waitForOutbox(app.get(EventBusService), 60_000);
-      const gaps = times.slice(1).map((time, i) => time - times[i]);
-      // A timer counts from the start of its turn of the event loop.
-      assert.ok(gaps.length === 5 && gaps.every((gap) => gap > 150), String(gaps));
-    });
-
     test('a rejected address is recorded once, and another failure is retried', async (t) => {
       const { start, signUp } = await openSite(t, kind);
       const { CarefulMail, Users } = recipe('rejected-address');

@@ -80,3 +80,7 @@ def pass_month(world):
 
 def age_resolved_dead_letters(world):
     world.store.sql("UPDATE {core}dead_letter_queue SET resolvido_em = '2024-07-01T10:00:00.00Z' WHERE status = 'resolved'")
+
+
+def end_rate_periods(world):
+    change_outboxes(world, "DELETE FROM {p}outbox_rate")

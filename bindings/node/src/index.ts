@@ -49,6 +49,7 @@ export type {
   Relay,
   RelayOptions,
 } from './relay/relay.js';
+export type { HandlerLimits, RateLimit } from './relay/relay-limits.js';
 export type { ReplayOptions } from './log/replay.js';
 export type { SearchOptions, SearchPage, SearchValue } from './log/search.js';
 export { SubjectIncompleteError } from './log/subjects.js';

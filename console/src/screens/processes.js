@@ -1,5 +1,5 @@
 // Consumers of the log; destinations and workers of a source.
-/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxRoute, OutboxTenantState, OutboxWorker } from '../records.js' */
+/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxLimits, OutboxRoute, OutboxTenantState, OutboxWorker } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { causeView } from '../core/cause.js';
@@ -227,9 +227,48 @@ const handlerTable = (rows) =>
     (row) => JSON.stringify([row.name, row.type_pattern, row.place, row.retired, row.destination]),
   );
 
+/** Exactly as it was set. @param {number} ms */
+function period(ms) {
+  if (ms % 3_600_000 === 0) return `${number(ms / 3_600_000)} h`;
+  if (ms % 60_000 === 0) return `${number(ms / 60_000)} min`;
+  return ms % 1000 === 0 ? `${number(ms / 1000)} s` : `${number(ms)} ms`;
+}
+
+/** @param {OutboxLimits} row */
+const retriesOf = ({ max_attempts, retry_for_ms, initial_backoff_ms: first, max_backoff_ms: most }) => [
+  max_attempts > 0 && t(`${number(max_attempts)} attempts`, `${number(max_attempts)} tentativas`),
+  retry_for_ms > 0 && t(`For ${period(retry_for_ms)}`, `Por ${period(retry_for_ms)}`),
+  first > 0 && note(t(`Backoff from ${period(first)}`, `Espera a partir de ${period(first)}`)),
+  most > 0 && note(t(`Backoff up to ${period(most)}`, `Espera de até ${period(most)}`)),
+];
+
+/** @param {OutboxLimits} row */
+const rateOf = ({ rate_max, rate_period_ms, rate_per_tenant, waiting_for_rate }) =>
+  rate_max > 0 && [
+    `${number(rate_max)} ${t('in', 'em')} ${period(rate_period_ms)}`,
+    rate_per_tenant && t(' for each tenant', ' por tenant'),
+    waiting_for_rate && note(t('waiting for its rate limit', 'aguardando seu limite de taxa')),
+  ];
+
+/** @param {OutboxLimits[]} rows */
+const limitTable = (rows) =>
+  table(
+    rows,
+    [
+      { title: t('Destination', 'Destino'), show: (row) => e('strong', row.destination) },
+      { title: t('Time limit', 'Limite de tempo'), show: (row) => row.timeout_ms > 0 && period(row.timeout_ms) },
+      { title: t('Retries', 'Novas tentativas'), show: retriesOf },
+      { title: t('Concurrency', 'Concorrência'), show: (row) => row.concurrency > 0 && number(row.concurrency) },
+      { title: t('Rate', 'Taxa'), show: rateOf },
+      { title: 'Workers', show: (row) => row.workers.split(', ').map((worker) => e('div', code(worker))) },
+    ],
+    '',
+    (row) => JSON.stringify([row.destination, row.workers]),
+  );
+
 export function workers() {
   const source = currentSource();
-  /** @type {Resource<Page<OutboxWorker> & { handlers: OutboxHandler[] }>} */
+  /** @type {Resource<Page<OutboxWorker> & { handlers: OutboxHandler[], limits: OutboxLimits[] }>} */
   const page = use(outbox(source, 'workers'));
   return [
     heading(
@@ -266,5 +305,6 @@ export function workers() {
       ),
     ),
     page.data && card('Handlers', handlerTable(page.data.handlers)),
+    page.data && page.data.limits.length > 0 && card(t('Limits', 'Limites'), limitTable(page.data.limits)),
   ];
 }

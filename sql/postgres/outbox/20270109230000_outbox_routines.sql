@@ -234,7 +234,337 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_new(p_addresses jsonb) RETURNS
     JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
 $$;
 
--- source: outbox/outbox_claim_granted 76425fb20f97290b63153d553e4d9268116fc245d88f555c8a024e27d03f679a
+-- source: outbox/outbox_claim 762971be41c37e66d8df276f1fd8d86d1e5572699936d4f38e7a64871f048f03
+
+-- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after
+-- p_after: each gives up to its share, until there are p_limit. The claim obeys dispatch_held and the breaker.
+-- It stops at an expired lease, which the worker must end with outbox_end_expired_leases. That may pause the
+-- destination, and needs locks that a claim cannot wait for.
+-- Locks: lanes, skipping locked ones. Indexes: outbox_lane_due (about 4 pages a tenant), outbox_lane_leased.
+--
+-- `kind` says which columns a row has. The others are NULL.
+--   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for
+--            outbox_settle_lanes.
+--   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`,
+--            and more_due. A tenant that cannot be served has one only if p_tenants names it.
+--   skipped  At most one. `taken` counts the tenants that cannot be served: they are paused or throttled, have
+--            used up their rate, or their first lane waits.
+--   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect.
+--            It has no columns.
+--   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
+--   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole
+--            round. `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
+--
+-- Low-water marks (docs/adr/0023-floors.md): while a snapshot is held open, the index entries of settled lanes stay,
+-- and a scan from a tenant's first lane walks them all. So the worker passes the marks back in p_since and
+-- p_leased_since, for p_tenants in the order of this round. NULL scans from the first lane, as do tenants that are not
+-- named. A transaction that commits late can leave a lane before a mark, so the worker needs such a scan now and then.
+-- Losing the marks costs buffers, never a message.
+--
+-- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in
+-- flight, and p_max_in_flight the destination's; both count all workers, and NULL is no limit. Paused tenants give
+-- nothing, and throttled ones are left to outbox_claim_granted. p_known_only visits only p_tenants, which costs nothing
+-- for the tenants that cannot be served.
+-- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see
+-- outbox_claim_gate. p_limits: see outbox_limits_room; NULL without a rate, and without a limit that spans a rename.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_share bigint, p_share_tenants text[],
+    p_shares bigint[], p_known_only boolean, p_limits jsonb)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    slack constant interval := interval '250 ms'; -- between an enqueue and its commit, mostly
+    t text COLLATE "C" := p_after;
+    known integer := 1; -- the place in p_tenants of the next one
+    known_count integer := coalesce(cardinality(p_tenants), 0);
+    next_known text COLLATE "C";
+    found_tenant text COLLATE "C";
+    wrapped boolean := p_after = '';
+    left_over bigint := p_limit;
+    visits bigint := 0;
+    lowest timestamptz;       -- from where on this tenant is looked at
+    lowest_leased timestamptz;
+    begun timestamptz;
+    lease_end timestamptz;
+    in_flight bigint;
+    oldest_lease timestamptz;
+    share bigint;
+    rows_at tid[];            -- where the lanes lie that it gives
+    any_expired boolean := false;
+    any_suspect boolean := false;
+    last_due timestamptz;
+    cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
+    allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
+    failing boolean;
+    held boolean;
+    next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
+    first_due timestamptz;    -- of found_tenant
+    first_state "char";
+    skipped bigint := 0;
+    in_a_row bigint := 0;     -- visits of paused or throttled tenants
+    stretch bigint;
+BEGIN
+    begun := clock_timestamp();
+    SELECT s.paused, s.failing, s.probe_at, s.outage_since
+    INTO held, failing, next_probe, open_since
+    FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+    IF held THEN -- counted only after the pause, an expired lease would begin another
+        PERFORM FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun
+        LIMIT 1
+        FOR UPDATE SKIP LOCKED;
+        any_expired := FOUND;
+    END IF;
+    IF held OR next_probe IS NOT NULL THEN
+        allowed := {{p}}outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, allowed);
+    END IF;
+    IF p_limits IS NOT NULL THEN left_over := least(left_over, {{p}}outbox_limits_room(p_limits, false)); END IF;
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    kind := 'tenant';
+    WHILE left_over > 0
+        AND NOT any_expired
+        AND visits < greatest(2 * p_limit, CASE WHEN any_state OR skipped > 0 THEN 256 END) LOOP
+        -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the
+        -- list, or of the round.
+        next_known := CASE
+            WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known]
+        END;
+        found_tenant := NULL;
+        IF p_known_only THEN
+            NULL;
+        ELSIF next_known IS NOT NULL THEN
+            SELECT l.tenant_id, l.due_at, l.state
+            INTO found_tenant, first_due, first_state
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known
+            ORDER BY l.tenant_id, l.due_at
+            LIMIT 1;
+        ELSIF wrapped AND p_after <> '' THEN
+            SELECT l.tenant_id, l.due_at, l.state
+            INTO found_tenant, first_due, first_state
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after
+            ORDER BY l.tenant_id, l.due_at
+            LIMIT 1;
+        ELSE
+            SELECT l.tenant_id, l.due_at, l.state
+            INTO found_tenant, first_due, first_state
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t
+            ORDER BY l.tenant_id, l.due_at
+            LIMIT 1;
+        END IF;
+        lowest := '-infinity';
+        lowest_leased := '-infinity';
+        IF found_tenant IS NOT NULL THEN
+            t := found_tenant;
+        ELSIF next_known IS NOT NULL THEN
+            t := next_known;
+            lowest := coalesce(p_since[known], lowest);
+            lowest_leased := coalesce(p_leased_since[known], lowest_leased);
+            known := known + 1;
+        ELSE
+            t := '';
+            EXIT WHEN wrapped;
+            wrapped := true;
+            CONTINUE;
+        END IF;
+        visits := visits + 1;
+        begun := clock_timestamp();
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF found_tenant IS NOT NULL AND first_due > begun THEN
+            skipped := skipped + (first_state <> 'L')::int;
+            CONTINUE;
+        END IF;
+        IF any_state THEN
+            SELECT s.has_breaker, s.tenant_paused OR s.throttled
+            INTO watched, passed_by
+            FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+            in_a_row := CASE WHEN passed_by THEN in_a_row + 1 ELSE 0 END;
+            IF passed_by AND found_tenant IS NOT NULL THEN
+                stretch := 0;
+                IF in_a_row >= 4 THEN -- it also counts tenants without lanes, so the stretches begin short
+                    SELECT s.last_tenant, s.skipped
+                    INTO t, stretch
+                    FROM {{p}}outbox_claim_skip(p_destination, t,
+                        coalesce(next_known, CASE WHEN wrapped THEN nullif(p_after, '') END), 16 * in_a_row, begun) s;
+                    t := coalesce(t, found_tenant); -- it was resumed just now
+                END IF;
+                skipped := skipped + 1 + coalesce(stretch, 0);
+                visits := visits + coalesce(stretch, 0) / 64; -- a second claim would walk on past the round's beginning
+                CONTINUE;
+            ELSIF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more_due := false;
+                due_from := NULL;
+                leased_from := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_limits -> 'per_tenant' = 'true' THEN
+            share := least(share, {{p}}outbox_rate_room(p_limits, t, false, begun));
+            skipped := skipped + (share = 0)::int;
+        END IF;
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at)
+            INTO in_flight, oldest_lease
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination
+                AND l.tenant_id = t
+                AND l.state = 'L'
+                AND l.due_at > begun
+                AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
+        -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane
+        -- in backoff or under lease.
+        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.is_suspect)
+        INTO rows_at, any_expired, last_due, cut_short
+        FROM (
+            SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired,
+                l.attempts > 0 AND l.expired_leases >= 2 AS is_suspect
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination
+                AND l.tenant_id = t
+                AND l.state <> 'X'
+                AND l.due_at >= lowest
+                AND l.due_at <= begun
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE
+            ORDER BY l.due_at
+            LIMIT share
+            FOR UPDATE SKIP LOCKED) p;
+        IF any_expired THEN
+            rows_at := '{}';
+        ELSIF cut_short THEN
+            any_suspect := true;
+            rows_at := ARRAY(
+                SELECT l.ctid
+                FROM {{p}}outbox_lane l
+                WHERE l.destination = p_destination
+                    AND l.tenant_id = t
+                    AND l.state <> 'X'
+                    AND l.state <> 'L'
+                    AND l.due_at >= lowest
+                    AND l.due_at <= begun
+                    AND (l.failed_at >= p_failed_before) IS NOT TRUE
+                    AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
+                ORDER BY l.due_at
+                LIMIT share
+                FOR UPDATE SKIP LOCKED);
+        END IF;
+        taken := coalesce(cardinality(rows_at), 0);
+        -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
+        IF taken > 0 THEN
+            RETURN QUERY
+                UPDATE {{p}}outbox_lane l
+                SET state = 'L', lease_owner = p_owner,
+                    expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
+                    lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+                WHERE l.ctid = ANY (rows_at)
+                RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key,
+                    l.head_sequence, l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since,
+                    l.expired_leases::bigint, l.error_code, watched, NULL::timestamptz, NULL::timestamptz, NULL::bigint,
+                    NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
+                    NULL::timestamptz;
+            probe_end := lease_end;
+            IF p_limits ? 'rate' THEN PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, t, false, taken); END IF;
+        END IF;
+        left_over := left_over - taken;
+        -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as
+        -- it could be seen.
+        tenant_id := t;
+        more_due := taken = share OR cut_short IS TRUE;
+        due_from := nullif(CASE
+            WHEN share = 0 OR cut_short THEN lowest
+            WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+            ELSE greatest(lowest, begun - slack)
+        END,
+            '-infinity');
+        leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
+        RETURN NEXT;
+    END LOOP;
+    IF allowed = 1 AND probe_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, probe_end); END IF;
+    tenant_id := NULL;
+    due_from := NULL;
+    leased_from := NULL;
+    more_due := NULL;
+    IF skipped > 0 THEN
+        kind := 'skipped';
+        taken := skipped;
+        RETURN NEXT;
+    END IF;
+    taken := NULL;
+    IF any_suspect THEN
+        kind := 'suspect';
+        RETURN NEXT;
+    END IF;
+    IF any_expired THEN
+        kind := 'expired';
+        RETURN NEXT;
+    END IF;
+    IF any_state OR (visits = 0 AND (left_over = 0 OR p_known_only)) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (
+            SELECT FROM (
+                SELECT o.tenant_id, row_number() OVER (ROWS CURRENT ROW) AS place
+                FROM {{p}}outbox_tenant_breaker o
+                WHERE o.destination = p_destination AND o.throttled_until > begun) b
+            WHERE b.place > 32 -- among so many, outbox_throttled_tenants looks for those with lanes
+                OR EXISTS (
+                    SELECT FROM {{p}}outbox_lane l
+                    WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+    END IF;
+    kind := 'summary';
+    next_after := t;
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
+    destination_failing := failing;
+    outage_since := open_since;
+    RETURN NEXT;
+END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_share bigint, p_share_tenants text[],
+    p_shares bigint[], p_known_only boolean DEFAULT false)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_after, p_limit, p_tenants, p_since, p_leased_since, p_share, p_share_tenants, p_shares,
+        p_known_only, NULL)
+$$;
+
+-- source: outbox/outbox_claim_granted da003f081c022fb2cd267a78778fa2e80be2e9ecea04bdaf8e129521ecb96d58
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects
 -- with the members read below. A tenant first gives lanes that were never tried, then up to `retries` others in the
@@ -245,7 +575,7 @@ $$;
 -- Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint,
     p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_grants jsonb,
-    p_probe_ms bigint)
+    p_probe_ms bigint, p_limits jsonb)
     RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
         head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
         failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -270,6 +600,7 @@ DECLARE
     breakers_at tid[]; -- of their locked breakers
     breaker_at tid;
 BEGIN
+    IF p_limits IS NOT NULL THEN left_over := least(left_over, {{p}}outbox_limits_room(p_limits, true)); END IF;
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
@@ -328,6 +659,9 @@ BEGIN
                         AND l.tenant_id = g.tenant
                         AND l.state = 'L'
                         AND l.due_at > begun));
+        IF p_limits -> 'per_tenant' = 'true' THEN
+            share := least(share, {{p}}outbox_rate_room(p_limits, g.tenant, false, begun));
+        END IF;
         CONTINUE WHEN share <= 0;
         untried := share - (g.probe AND share > 1)::int;
         rows_at := '{}';
@@ -415,6 +749,9 @@ BEGIN
                 l.expired_leases::bigint, l.error_code, true, NULL::timestamptz, NULL::timestamptz, NULL::bigint,
                 NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
                 NULL::timestamptz;
+        IF p_limits ? 'rate' THEN
+            PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, g.tenant, true, cardinality(rows_at));
+        END IF;
         left_over := left_over - cardinality(rows_at);
     END LOOP;
     IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
@@ -440,6 +777,128 @@ BEGIN
     any_throttled := true;
     RETURN NEXT;
 END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint,
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_grants jsonb,
+    p_probe_ms bigint)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_grants, p_probe_ms, NULL)
+$$;
+
+-- source: outbox/outbox_claim_suspect 85bc402f61f4cd07f04a3ab49c87c896931683a1427fd0d2eeae16ac6a946fc2
+
+-- Leases the lane that outbox_next_suspect has named, if that is still allowed. No other claim leases a lane with two
+-- or more crashes: the worker first waits until its process runs nothing else, so that only this lane can be charged
+-- for the next crash. The other parameters and the result are those of outbox_claim.
+-- Locks: that lane, unless it is locked. Index: outbox_lane_crashed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint,
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint,
+    p_limits jsonb)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_sort = off SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    allowed constant bigint := {{p}}outbox_claim_gate(p_destination, p_started);
+    room bigint := allowed; -- NULL: no limit
+    begun timestamptz;
+    lease_end timestamptz;
+    row_at tid;
+    tenant text COLLATE "C";
+    s record;
+BEGIN
+    IF p_limits IS NOT NULL THEN room := least(room, {{p}}outbox_limits_room(p_limits, false)); END IF;
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        room := least(room, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    begun := clock_timestamp();
+    lease_end := begun + p_lease_ms * interval '1 ms';
+    SELECT l.ctid, l.tenant_id
+    INTO row_at, tenant
+    FROM {{p}}outbox_lane l
+    WHERE l.destination = p_destination
+        AND l.expired_leases >= 2
+        AND l.aggregate_id = p_aggregate
+        AND l.attempts > 0
+        AND l.state::text = 'R'
+        AND l.due_at <= begun
+        AND (l.failed_at >= p_failed_before) IS NOT TRUE
+    ORDER BY l.expired_leases, l.due_at
+    LIMIT 1
+    FOR UPDATE SKIP LOCKED;
+    SELECT * INTO s FROM {{p}}outbox_lease_state(p_destination, tenant, begun);
+    room := least(room,
+        p_quota
+            - (
+                SELECT count(*)
+                FROM {{p}}outbox_lane l
+                WHERE p_quota IS NOT NULL
+                    AND l.destination = p_destination
+                    AND l.tenant_id = tenant
+                    AND l.state = 'L'
+                    AND l.due_at > begun));
+    IF p_limits -> 'per_tenant' = 'true' THEN
+        room := least(room, {{p}}outbox_rate_room(p_limits, tenant, false, begun));
+    END IF;
+    IF row_at IS NOT NULL AND NOT s.tenant_paused AND (room > 0) IS NOT FALSE THEN
+        RETURN QUERY
+            UPDATE {{p}}outbox_lane l
+            SET state = 'L', lease_owner = p_owner, lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+            WHERE l.ctid = row_at
+            RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+                l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since,
+                l.expired_leases::bigint, l.error_code, s.has_breaker, NULL::timestamptz, NULL::timestamptz,
+                NULL::bigint, NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
+                NULL::timestamptz;
+        IF allowed = 1 THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+        IF p_limits ? 'rate' THEN PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, tenant, false, 1); END IF;
+        kind := 'tenant';
+        tenant_id := tenant;
+        taken := 1;
+        more_due := true;
+        RETURN NEXT;
+    END IF;
+    kind := 'summary';
+    tenant_id := NULL;
+    taken := NULL;
+    more_due := NULL;
+    next_after := '';
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    destination_failing := s.failing;
+    outage_since := s.outage_since;
+    any_throttled := EXISTS (
+        SELECT FROM {{p}}outbox_tenant_breaker b
+        WHERE b.destination = p_destination AND b.throttled_until > begun);
+    server_started_at := pg_postmaster_start_time();
+    RETURN NEXT;
+END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint,
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim_suspect(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_aggregate, NULL)
 $$;
 
 -- source: outbox/outbox_debts_follow abe89a84a7169b3db91b29a9896dd69e566720dddc07ef90286d5beadd4c90dc
@@ -864,6 +1323,75 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_is_reload(p_difference text) RETURNS bool
             JOIN {{p}}outbox_restore_step s ON s.id = w.step AND s.xmin::text = w.written_by))) IS TRUE
 $$;
 
+-- source: outbox/outbox_limits 61b1c01b4a1d56d8a7838971d54bcacb7fd7f24c684c26e660b22a585853ef1f
+
+-- The limits of the live workers, once for each destination and set of values. is_waiting: a lane is due and its rate
+-- is used up. That is judged as of a quarter of a period ago, since a worker takes new room only at its next poll.
+-- No locks. Reads the workers and the recent slots. Index: outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_limits()
+    RETURNS TABLE (destination text, workers text, limits jsonb, is_waiting boolean)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT x.name, x.workers, x.limits,
+        x.limits ? 'rate'
+            AND EXISTS (
+                SELECT FROM (
+                    SELECT r.tenant_id
+                    FROM {{p}}outbox_rate r
+                    WHERE x.limits -> 'destinations' ? r.destination_name
+                        AND (r.tenant_id <> '') = (x.limits -> 'per_tenant' = 'true')
+                        AND r.claimed_at
+                            > statement_timestamp() - (x.limits ->> 'period_ms')::bigint * interval '1250 us'
+                    GROUP BY r.tenant_id
+                    HAVING sum(r.messages) >= (x.limits ->> 'rate')::bigint) spent
+                JOIN {{p}}outbox_destination d ON d.name = x.name
+                WHERE EXISTS (
+                    SELECT FROM {{p}}outbox_lane l
+                    WHERE l.destination = d.destination
+                        AND l.tenant_id >= spent.tenant_id
+                        AND spent.tenant_id IN ('', l.tenant_id)
+                        AND l.state <> 'X'
+                        AND l.due_at <= statement_timestamp() OFFSET 0))
+    FROM (
+        SELECT e.key AS name, e.value AS limits, string_agg(w.worker, ', ' ORDER BY w.started_at, w.worker) AS workers
+        FROM {{p}}outbox_worker w, jsonb_each(w.limits) e
+        WHERE w.expected_by >= statement_timestamp()
+        GROUP BY e.key, e.value) x
+$$;
+
+-- source: outbox/outbox_limits_room ecce2e1b0840989c9805fa8be418b963e7a979b549ed8f98e1b8db138bac543a
+
+-- Makes the claims of all destinations that share the limits take turns until the commit. Returns how many more lanes
+-- the limits allow, or NULL if only each tenant is limited.
+-- Index: outbox_lane_leased. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_limits_room(p_limits jsonb, p_throttled boolean) RETURNS bigint
+    LANGUAGE plpgsql AS $$
+DECLARE
+    number smallint;
+    numbers constant smallint[] := ARRAY(
+        SELECT d.destination
+        FROM {{p}}outbox_destination d
+        WHERE p_limits -> 'destinations' ? d.name
+        ORDER BY d.destination);
+    begun timestamptz;
+    room bigint;
+BEGIN
+    FOREACH number IN ARRAY numbers LOOP
+        PERFORM pg_advisory_xact_lock('{{p}}outbox_lane'::regclass::oid::int, number::int);
+    END LOOP;
+    begun := clock_timestamp();
+    IF p_limits ? 'concurrency' THEN
+        SELECT greatest(0, (p_limits ->> 'concurrency')::bigint - count(*))
+        INTO room
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = ANY (numbers) AND l.state = 'L' AND l.due_at > begun;
+    END IF;
+    IF p_limits -> 'per_tenant' = 'false' THEN
+        room := least(room, {{p}}outbox_rate_room(p_limits, '', p_throttled, begun));
+    END IF;
+    RETURN room;
+END
+$$;
+
 -- source: outbox/outbox_move_record 764ea3a6e8b8078f7e244fd4600b52b70b41915a05d57568239a5d664fc62030
 
 -- What a relay records of a move: its addresses, and an announced change of identity, which would count as a copy once
@@ -1040,6 +1568,51 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_rate_charge 9431cd16f562ac88052d6e377c1990cb4befea8d942949e213e6e522bac82e08
+
+-- Counts the lanes that a claim has leased of one tenant, and deletes expired slots.
+-- Indexes: outbox_rate_pkey, outbox_rate_expiry. The caller has called outbox_limits_room.
+CREATE OR REPLACE FUNCTION {{p}}outbox_rate_charge(p_destination smallint, p_limits jsonb, p_tenant text,
+    p_throttled boolean, p_lanes bigint) RETURNS void
+    LANGUAGE plpgsql AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    period constant interval := (p_limits ->> 'period_ms')::bigint * interval '1 ms';
+    own constant text COLLATE "C" := (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = p_destination);
+BEGIN
+    DELETE FROM {{p}}outbox_rate r WHERE r.destination_name = own AND r.expires_at < begun;
+    INSERT INTO {{p}}outbox_rate AS r (destination_name, tenant_id, expires_at, throttled, claimed_at, messages)
+    VALUES (own, CASE WHEN p_limits -> 'per_tenant' = 'true' THEN p_tenant ELSE '' END,
+        to_timestamp((floor(extract(epoch FROM begun) / extract(epoch FROM period / 32)) + 65)
+            * extract(epoch FROM period / 32)),
+        p_throttled, begun, p_lanes)
+    ON CONFLICT ON CONSTRAINT outbox_rate_pkey DO UPDATE
+    SET claimed_at = greatest(r.claimed_at, begun), messages = r.messages + p_lanes;
+END
+$$;
+
+-- source: outbox/outbox_rate_room f7f819a84555814bff6c7624fd0c439eb51d01abbee3845934ed05164b4b1cb8
+
+-- How many more messages the rate allows at p_at, for one tenant or, with '', for all. Throttled tenants get half of a
+-- rate that all share. A slot counts until a period after its last claim.
+-- Index: outbox_rate_pkey, about 64 entries for each destination. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_rate_room(p_limits jsonb, p_tenant text, p_throttled boolean, p_at timestamptz)
+    RETURNS bigint
+    LANGUAGE plpgsql AS $$
+DECLARE
+    rate constant bigint := p_limits ->> 'rate';
+BEGIN
+    RETURN (
+        SELECT greatest(0,
+            least(rate - coalesce(sum(r.messages), 0),
+                CASE WHEN p_throttled THEN (rate + 1) / 2 - coalesce(sum(r.messages * r.throttled::int), 0) END))
+        FROM {{p}}outbox_rate r
+        WHERE r.destination_name = ANY (ARRAY(SELECT jsonb_array_elements_text(p_limits -> 'destinations')))
+            AND r.tenant_id = p_tenant COLLATE "C"
+            AND r.claimed_at > p_at - (p_limits ->> 'period_ms')::bigint * interval '1 ms');
+END
+$$;
+
 -- source: outbox/outbox_report_transaction 2c8a832eb1ec9f0bbf83d2f5500d48eeda55df70fc4f4c11a1c9eace87e0875f
 
 -- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
@@ -1093,6 +1666,101 @@ BEGIN
         PERFORM setval('{{p}}outbox_wal_record', 0);
     END IF;
     RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_reset 8fb2f896a9d8efab2243f84f55d75c3e743d27537a585731f3e16497d9e00728
+
+-- Empties the outbox and the inbox, for an application's tests. Configuration, workers and the audit trail stay. Only
+-- for the outbox's owner. Sequences and lease tokens are not reused, so neither a delivery in flight nor a receiver can
+-- mistake a new message for a deleted one. Producers, relays and handlers lock these tables in different orders. An
+-- attempt that has to wait therefore releases its locks long before the deadlock detector would fail one of them.
+-- Attempts go on for the session's lock_timeout, or else for 20 s.
+CREATE OR REPLACE FUNCTION {{p}}outbox_reset(confirmation text) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    callers_timeout constant text := current_setting('lock_timeout');
+    deadline constant timestamptz := clock_timestamp() + coalesce(nullif(callers_timeout, '0'), '20s')::interval;
+    highest bigint;
+BEGIN
+    IF confirmation COLLATE "C" IS DISTINCT FROM 'delete all messages' THEN
+        RAISE EXCEPTION
+            'a reset deletes every message of the outbox and the inbox: to confirm, pass ''delete all messages'''
+            USING ERRCODE = 'TL080';
+    END IF;
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE EXCEPTION 'outbox_reset needs a READ COMMITTED transaction: a snapshot could hide a message'
+            USING ERRCODE = 'invalid_transaction_state';
+    END IF;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    LOOP
+        BEGIN
+            LOCK TABLE {{p}}outbox_routing IN ACCESS EXCLUSIVE MODE; -- every enqueue reads it first
+            LOCK TABLE {{p}}outbox_purged, {{p}}outbox_delayed, {{p}}outbox_lane, {{p}}outbox_aggregate,
+                {{p}}outbox_message IN EXCLUSIVE MODE;
+            -- During a restore these audit rows are refused, and with them the reset.
+            INSERT INTO {{p}}outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+            SELECT t.action, t.subject, clock_timestamp(), t.row_count, 'trilha', 'outbox_reset'
+            FROM (
+                VALUES ('trilha.outbox-message.purged', 'outbox_message',
+                    (SELECT count(*) FROM {{p}}outbox_message) + (SELECT count(*) FROM {{p}}outbox_delayed)),
+                    ('trilha.inbox-message.purged', 'inbox_message', (SELECT count(*) FROM {{p}}inbox_message))) t
+                (action, subject, row_count);
+            -- The counter lags behind the messages if this transaction has enqueued many.
+            highest := greatest((SELECT max(a.last_sequence) FROM {{p}}outbox_aggregate a),
+                (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m));
+            UPDATE {{p}}outbox_state s
+            SET first_sequence = highest + 1
+            WHERE s.first_sequence <= highest;
+
+            DELETE FROM {{p}}outbox_delayed;
+            DELETE FROM {{p}}outbox_lane;
+            DELETE FROM {{p}}outbox_lane_key;
+            DELETE FROM {{p}}outbox_lost;
+            DELETE FROM {{p}}outbox_message; -- and by its triggers the attempts and answers
+            DELETE FROM {{p}}outbox_aggregate;
+            DELETE FROM {{p}}outbox_purged;
+            DELETE FROM {{p}}outbox_delivery;
+            DELETE FROM {{p}}outbox_renumbered;
+            DELETE FROM {{p}}outbox_purge_queue;
+            DELETE FROM {{p}}outbox_import_aggregate;
+            DELETE FROM {{p}}outbox_import;
+            UPDATE {{p}}outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
+            PERFORM set_config('trilha.purges_receipts', 'on', true);
+            DELETE FROM {{p}}outbox_receipt;
+            PERFORM set_config('trilha.purges_receipts', '', true);
+
+            UPDATE {{p}}outbox_backfill b SET state = 'ended' WHERE b.state <> 'ended';
+            DELETE FROM {{p}}outbox_pause;
+            DELETE FROM {{p}}outbox_tenant_pause;
+            DELETE FROM {{p}}outbox_tenant_breaker;
+            DELETE FROM {{p}}outbox_breaker_hold;
+            DELETE FROM {{p}}outbox_rate;
+            -- The new version keeps a worker from writing back what it read earlier.
+            UPDATE {{p}}outbox_breaker b
+            SET version = b.version + 1, failing_since = NULL, failures = 0, lanes = 0, opened_at = NULL, probes = 0,
+                probe_at = NULL, retry_at = NULL, requested = false, error_code = NULL, error_text = NULL,
+                dispatch_held = (SELECT s.dispatch_held FROM {{p}}outbox_state s);
+
+            DELETE FROM {{p}}inbox_message; -- first, because its trigger writes the next two
+            DELETE FROM {{p}}inbox_purged;
+            DELETE FROM {{p}}inbox_last_purge;
+            DELETE FROM {{p}}inbox_order;
+            DELETE FROM {{p}}inbox_repeat;
+            EXIT;
+        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+            IF clock_timestamp() >= deadline THEN
+                RAISE EXCEPTION 'another transaction is using the outbox or the inbox: end it, then reset again'
+                    USING ERRCODE = 'lock_not_available';
+            END IF;
+            PERFORM pg_sleep(random() * 0.02);
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', callers_timeout, true);
+    IF highest > coalesce(pg_sequence_last_value('{{p}}outbox_highest_purged'), 0) THEN
+        PERFORM setval('{{p}}outbox_highest_purged', highest);
+    END IF;
+    PERFORM {{p}}outbox_hint();
 END
 $$;
 
@@ -1729,6 +2397,14 @@ BEGIN
     END IF;
     RETURN 0;
 END
+$$;
+
+-- source: outbox/outbox_worker_set_limits e0df8ebf5597ed59b3be057ee9d82275c5145ae8b2a41cca552c81af055a8dcf
+
+-- Records the settings that a worker's handlers have of their own. Writes the worker's row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_set_limits(p_worker text, p_limits jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_worker w SET limits = p_limits WHERE w.worker = p_worker
 $$;
 
 -- source: outbox/outbox_address_is_unrecorded 1ca813069a405c0c2afa3637132818103f89c069a4151059efb25361982c1ae5

@@ -2,7 +2,7 @@
 -- $1 destination, $2 owner, $3 quota, $4 lease in ms, $5 failed before, $6 the worker's start, $7 most in flight, $8
 -- after, $9 lanes;
 -- arrays: $10 known tenants, $11 and $12 their floors; $13 share; arrays: $14 tenants with another share, $15 theirs;
--- $16 only the known tenants.
+-- $16 only the known tenants, $17 the limits.
 /* acknowledges nothing */
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts,
     c.lease_token, c.lease_until, c.place, c.failed_at, c.failing_since, c.expired_leases, c.error_code, c.has_breaker,
@@ -10,27 +10,27 @@ SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c
     c.any_throttled, c.server_started_at
 FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz,
     $6::timestamptz, $7::int8, $8::text, $9::int8, $10::text[], $11::timestamptz[], $12::timestamptz[], $13::int8,
-    $14::text[], $15::int8[], $16::bool) c;
+    $14::text[], $15::int8[], $16::bool, $17::jsonb) c;
 
 -- name: claim_suspect
--- $1 to $7 as in claim, $8 the aggregate.
+-- $1 to $7 as in claim, $8 the aggregate, $9 the limits.
 /* acknowledges nothing */
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts,
     c.lease_token, c.lease_until, c.place, c.failed_at, c.failing_since, c.expired_leases, c.error_code, c.has_breaker,
     c.due_from, c.leased_from, c.taken, c.more_due, c.next_after, c.gate, c.destination_failing, c.outage_since,
     c.any_throttled, c.server_started_at
 FROM {{p}}outbox_claim_suspect({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz,
-    $6::timestamptz, $7::int8, $8::int8) c;
+    $6::timestamptz, $7::int8, $8::int8, $9::jsonb) c;
 
 -- name: claim_throttled
--- $1 to $7 as in claim, $8 the grants, $9 ms between two probes.
+-- $1 to $7 as in claim, $8 the grants, $9 ms between two probes, $10 the limits.
 /* acknowledges nothing */
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts,
     c.lease_token, c.lease_until, c.place, c.failed_at, c.failing_since, c.expired_leases, c.error_code, c.has_breaker,
     c.due_from, c.leased_from, c.taken, c.more_due, c.next_after, c.gate, c.destination_failing, c.outage_since,
     c.any_throttled, c.server_started_at
 FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz,
-    $6::timestamptz, $7::int8, $8::jsonb, $9::int8) c;
+    $6::timestamptz, $7::int8, $8::jsonb, $9::int8, $10::jsonb) c;
 
 -- name: throttled_tenants
 -- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before; $6 and $7 where recovering and

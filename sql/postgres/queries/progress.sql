@@ -89,3 +89,22 @@ ORDER BY o.kind COLLATE "C", o.destination_name COLLATE "C", o.type_pattern COLL
 SELECT h.name, h.type_pattern, h.place, h.is_retired::int::int8, h.destination_name, h.workers
 FROM {{p}}outbox_declared_handlers() h
 ORDER BY h.name COLLATE "C", h.type_pattern COLLATE "C", h.place COLLATE "C" NULLS FIRST, h.is_retired;
+
+-- name: worker_set_limits
+-- statement: writes_unsynced
+-- params: worker text, limits text
+-- Locks the worker's row.
+/* acknowledges nothing */
+SELECT FROM {{p}}outbox_worker_set_limits($1::text, $2::text::jsonb);
+
+-- name: destination_limits
+-- statement: reads
+-- row: destination text, workers text, timeout_ms int, attempts_max int, retry_ms int, backoff_ms int,
+-- row: backoff_max_ms int, concurrency int, rate int, period_ms int, per_tenant bool, is_waiting bool
+-- The routine's file names its locks and index.
+SELECT f.destination, f.workers, v.timeout_ms, v.attempts_max, v.retry_ms, v.backoff_ms, v.backoff_max_ms,
+    v.concurrency, v.rate, v.period_ms, v.per_tenant::int::int8, f.is_waiting::int::int8
+FROM {{p}}outbox_limits() f,
+    pg_catalog.jsonb_to_record(f.limits) v (timeout_ms int8, attempts_max int8, retry_ms int8, backoff_ms int8,
+        backoff_max_ms int8, concurrency int8, rate int8, period_ms int8, per_tenant bool)
+ORDER BY f.destination COLLATE "C", f.workers COLLATE "C";

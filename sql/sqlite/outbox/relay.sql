@@ -104,6 +104,40 @@ FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased
 LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = ?1 AND b.tenant_id = l.tenant_id AND b.throttled_until_us > ?3
 WHERE l.destination = ?1 AND l.state = 'L' AND l.due_us > ?3;
 
+-- name: shared_room
+-- ?3 now_us, ?4 the limits, which have a concurrency. See outbox_limits_room on PostgreSQL. Index: outbox_lane_leased.
+SELECT json_extract(?4, '$.concurrency') - count(*)
+FROM {{p}}outbox_destination d
+CROSS JOIN {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased
+WHERE d.name IN (SELECT value FROM json_each(?4, '$.destinations'))
+    AND l.destination = d.destination
+    AND l.state = 'L'
+    AND l.due_us > ?3;
+
+-- name: rate_room
+-- ?2 a tenant, or '' for all; ?3 now_us, ?4 the limits, ?5 for throttled tenants. See outbox_rate_room on PostgreSQL.
+-- Index: the primary key.
+SELECT min(json_extract(?4, '$.rate') - coalesce(sum(messages), 0),
+    (json_extract(?4, '$.rate') + ?5) / (1 + ?5) - coalesce(sum(messages * throttled), 0))
+FROM {{p}}outbox_rate
+WHERE destination_name IN (SELECT value FROM json_each(?4, '$.destinations'))
+    AND tenant_id = ?2
+    AND claimed_us > ?3 - json_extract(?4, '$.period_ms') * 1000;
+
+-- name: rate_charge
+-- ?1 destination, ?2 to ?5 as in rate_room. Counts one message. Index: the primary key.
+INSERT INTO {{p}}outbox_rate (destination_name, tenant_id, expires_us, throttled, claimed_us, messages)
+SELECT d.name, ?2, (?3 / s.slot_us + 65) * s.slot_us, ?5, ?3, 1
+FROM {{p}}outbox_destination d, (SELECT json_extract(?4, '$.period_ms') * 1000 / 32 AS slot_us) s
+WHERE d.destination = ?1
+ON CONFLICT (destination_name, tenant_id, expires_us, throttled) DO UPDATE
+SET claimed_us = max(claimed_us, ?3), messages = messages + 1;
+
+-- name: rate_forget
+-- ?1 destination, ?3 now_us. Index: outbox_rate_expiry.
+DELETE FROM {{p}}outbox_rate
+WHERE destination_name = (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = ?1) AND expires_us < ?3;
+
 -- name: tenant_state
 -- ?1 destination, ?2 tenant, ?3 now_us. Whether it is paused, and whether it is throttled; NULL: it has no breaker.
 SELECT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause WHERE destination = ?1 AND tenant_id = ?2), (

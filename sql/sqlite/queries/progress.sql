@@ -185,3 +185,39 @@ FROM (
     ORDER BY w.started_us, w.worker) h
 GROUP BY h.name, h.type_pattern, h.place, h.is_retired, h.destination_name
 ORDER BY h.name, h.type_pattern, h.place, h.is_retired;
+
+-- name: worker_set_limits
+-- Needs the write transaction. Index: the primary key.
+UPDATE {{p}}outbox_worker SET limits = ?2 WHERE worker = ?1;
+
+-- name: destination_limits
+-- No locks. The rule is that of PostgreSQL's outbox_limits.
+SELECT x.name, x.workers, json_extract(x.limits, '$.timeout_ms'), json_extract(x.limits, '$.attempts_max'),
+    json_extract(x.limits, '$.retry_ms'), json_extract(x.limits, '$.backoff_ms'),
+    json_extract(x.limits, '$.backoff_max_ms'), json_extract(x.limits, '$.concurrency'),
+    json_extract(x.limits, '$.rate'), json_extract(x.limits, '$.period_ms'), json_extract(x.limits, '$.per_tenant'),
+    EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_rate r
+        WHERE r.destination_name IN (SELECT value FROM json_each(x.limits, '$.destinations'))
+            AND (r.tenant_id <> '') = json_extract(x.limits, '$.per_tenant')
+            AND r.claimed_us > ?20 - json_extract(x.limits, '$.period_ms') * 1250
+        GROUP BY r.tenant_id
+        HAVING sum(r.messages) >= json_extract(x.limits, '$.rate')
+            AND EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due
+                WHERE l.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = x.name)
+                    AND l.tenant_id >= r.tenant_id
+                    AND r.tenant_id IN ('', l.tenant_id)
+                    AND l.state <> 'X'
+                    AND l.due_us <= ?20))
+FROM (
+    SELECT name, limits, group_concat(worker, ', ') AS workers
+    FROM (
+        SELECT e.key AS name, e.value AS limits, w.worker
+        FROM {{p}}outbox_worker w, json_each(w.limits) e
+        WHERE w.expected_us >= ?20
+        ORDER BY w.started_us, w.worker)
+    GROUP BY name, limits) x
+ORDER BY x.name, x.workers;

@@ -5,6 +5,7 @@
 #include "doctor/check.h"
 #include "doctor/example.h"
 #include "doctor/outage.h"
+#include "doctor/rate.h"
 #include "trilha/backfill.h"
 #include "trilha/breaker.h"
 #include "trilha/browse.h"
@@ -499,6 +500,7 @@ static bool waits_for_a_move(const trilha_doctor *d, trilha_text name) {
 static void check_late(trilha_doctor *d, const destination *to) {
   const long long waited_s = trilha_doctor_age_s(to->head_at);
   if (to->is_explained || trilha_doctor_is_unserved(d, to->name) || waited_s < LATE_S) return;
+  if (trilha_doctor_waits_for_rate(d->outbox, to->name)) return;
   d->about = (trilha_finding_about){
       .kind = "backlog_late", .destination = to->name, .since = to->head_at, .count = to->sendable};
   if (waits_for_a_move(d, to->name)) {

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "doctor/check.h"
+#include "doctor/rate.h"
 #include "trilha/inspect.h"
 
 enum { DESTINATION_SIZE = 64 };
@@ -303,8 +304,10 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
   if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &owed);
-  for (size_t i = 0; i < s.stuck_count; i++)
-    if (!lists(&owed, trilha_text_of(s.stuck[i].name))) report_stuck(&s, &s.stuck[i]);
+  for (size_t i = 0; i < s.stuck_count; i++) {
+    const trilha_text name = trilha_text_of(s.stuck[i].name);
+    if (!lists(&owed, name) && !trilha_doctor_waits_for_rate(d->outbox, name)) report_stuck(&s, &s.stuck[i]);
+  }
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)
     check_routed(&s, &where->destinations[i]);

@@ -8,13 +8,14 @@
 
 /* The arguments that may have several values. */
 static const char LISTS[] =
-    "credentialProcess destinations files headers maxInFlight outboxes.tenants retiredOrigins retiredRoutes routes "
+    "credentialProcess destinations files headers limits.runsAt maxInFlight outboxes.tenants retiredOrigins "
+    "retiredRoutes routes "
     "sources tenantIds "
     "tipos where webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
-static const char OBJECTS[] = "erasures retention";
+static const char OBJECTS[] = "erasures limits.rateLimit retention";
 /* Those that are lists of objects. */
-static const char OBJECT_LISTS[] = "handlers outboxes schedules webhooks";
+static const char OBJECT_LISTS[] = "handlers limits outboxes schedules webhooks";
 
 typedef struct trilha_job_argument {
   const char *name;

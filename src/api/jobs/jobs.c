@@ -2,9 +2,10 @@
 #include "jobs/jobs_internal.h"
 
 static const trilha_job_kind *const TABLES[] = {
-    trilha_health_jobs,    trilha_outbox_jobs,      trilha_declare_jobs,   trilha_setup_jobs,   trilha_event_jobs,
-    trilha_consumer_jobs,  trilha_dead_letter_jobs, trilha_subject_jobs,   trilha_repair_jobs,  trilha_metrics_jobs,
-    trilha_retention_jobs, trilha_console_jobs,     trilha_recurring_jobs, trilha_erasure_jobs, NULL};
+    trilha_health_jobs,    trilha_outbox_jobs,   trilha_declare_jobs,     trilha_setup_jobs,
+    trilha_event_jobs,     trilha_consumer_jobs, trilha_dead_letter_jobs, trilha_subject_jobs,
+    trilha_repair_jobs,    trilha_metrics_jobs,  trilha_retention_jobs,   trilha_console_jobs,
+    trilha_recurring_jobs, trilha_erasure_jobs,  trilha_relay_jobs,       NULL};
 
 static const trilha_job_kind *find(const char *name) {
   for (const trilha_job_kind *const *table = TABLES; *table != NULL; table++)

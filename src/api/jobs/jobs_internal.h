@@ -34,7 +34,7 @@ typedef struct trilha_job_kind {
 extern const trilha_job_kind trilha_consumer_jobs[], trilha_dead_letter_jobs[], trilha_event_jobs[],
     trilha_health_jobs[], trilha_outbox_jobs[], trilha_setup_jobs[], trilha_subject_jobs[], trilha_metrics_jobs[],
     trilha_repair_jobs[], trilha_retention_jobs[], trilha_console_jobs[], trilha_declare_jobs[],
-    trilha_recurring_jobs[], trilha_erasure_jobs[];
+    trilha_recurring_jobs[], trilha_erasure_jobs[], trilha_relay_jobs[];
 
 /* Sends `job->out` ahead of the result, and empties it. */
 trilha_status trilha_job_send_part(trilha_job *job, trilha_error *err);

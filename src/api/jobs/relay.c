@@ -1,10 +1,19 @@
 /* jobs/relay: reads and validates the options of trilha_async_start_relay(). */
 #include "relay/relay.h"
+
+#include <stdlib.h>
+
 #include "base/store_url.h"
 #include "jobs/hosted.h"
+#include "relay/limits.h"
 #include "store/guarantee.h"
 
 enum { TIMEOUT_MS = 30000, LEASE_BEYOND_TIMEOUT_MS = 20000, PURGE_INTERVAL_MS = 3600000 };
+
+#define LIMITS                                                                                            \
+  "limits limits.name limits.place limits.runsAt limits.timeoutMs limits.maxAttempts limits.retryForMs "  \
+  "limits.initialBackoffMs limits.maxBackoffMs limits.concurrency limits.rateLimit limits.rateLimit.max " \
+  "limits.rateLimit.periodMs limits.rateLimit.perTenant"
 
 static const trilha_job_kind OPTIONS = {
     "a relay",
@@ -12,7 +21,7 @@ static const trilha_job_kind OPTIONS = {
     "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
     "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
     "restart build deliversElsewhere " TRILHA_JOB_RETENTION
-    "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES};
+    "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES LIMITS};
 
 /* No restart can repair these, so they are refused at once. */
 static trilha_status check_location(const char *name, const char *url, const char *schema, trilha_error *err) {
@@ -117,6 +126,66 @@ static trilha_status limit_in_flight(trilha_hosted *h, trilha_error *err) {
   return trilha_error_copy(err, &h->job.invalid);
 }
 
+/* -1 for what is given and is no positive integer, so that the refusal names the handler. */
+static int64_t read_limit(const trilha_job *item, const char *name) {
+  enum { DIGITS_MAX = 18 };
+  const trilha_text text = trilha_job_text(item, name);
+  if (text.data == NULL) return 0;
+  const bool is_number = text.size <= DIGITS_MAX && strspn(text.data, "0123456789") == text.size;
+  const int64_t number = is_number ? strtoll(text.data, NULL, 10) : 0;
+  return number > 0 ? number : -1;
+}
+
+static trilha_limited_handler read_handler(trilha_job *item) {
+  trilha_limited_handler h = {.name = trilha_job_required(item, "limits.name"),
+                              .place = trilha_job_text(item, "limits.place"),
+                              .limits = {.timeout_ms = read_limit(item, "limits.timeoutMs"),
+                                         .attempts_max = read_limit(item, "limits.maxAttempts"),
+                                         .retry_ms = read_limit(item, "limits.retryForMs"),
+                                         .backoff_ms = read_limit(item, "limits.initialBackoffMs"),
+                                         .backoff_max_ms = read_limit(item, "limits.maxBackoffMs"),
+                                         .concurrency = read_limit(item, "limits.concurrency"),
+                                         .rate = read_limit(item, "limits.rateLimit.max"),
+                                         .period_ms = read_limit(item, "limits.rateLimit.periodMs"),
+                                         .per_tenant = trilha_job_flag(item, "limits.rateLimit.perTenant")}};
+  const bool has_rate = trilha_job_is_object(item, "limits.rateLimit") || read_limit(item, "limits.rateLimit") != 0;
+  if (has_rate && h.limits.rate == 0) h.limits.rate = -1;
+  h.runs_at = trilha_job_list(item, "limits.runsAt", &h.runs_at_count);
+  return h;
+}
+
+static trilha_status read_handlers(trilha_job *job, trilha_relay_limits *all, trilha_error *err) {
+  trilha_job *items = trilha_job_items(job, "limits", &all->count);
+  trilha_limited_handler *handlers = trilha_arena_array(&job->arena, all->count + 1, sizeof *handlers);
+  if (handlers == NULL) return trilha_error_no_memory(err);
+  all->handlers = handlers;
+  for (size_t i = 0; i < all->count; i++) {
+    handlers[i] = read_handler(&items[i]);
+    if (items[i].invalid.status != TRILHA_OK) return trilha_error_copy(err, &items[i].invalid);
+  }
+  return TRILHA_OK;
+}
+
+static trilha_status set_limits(trilha_hosted *h, trilha_error *err) {
+  trilha_relay_limits all = {.keeps_lease = trilha_job_unsigned(&h->job, "leaseMs") != 0,
+                             .inbox_retention_ms = h->purges ? h->retention.inbox_ms : 0,
+                             .restore_window_ms = h->retention.restore_ms};
+  const trilha_status status = read_handlers(&h->job, &all, err);
+  return status == TRILHA_OK ? trilha_relay_set_limits(h->relay, &all, err) : status;
+}
+
+/* Lets a host refuse its start before its declaration changes any route. */
+static trilha_status check_limits(trilha_job *job, trilha_error *error) {
+  trilha_relay_limits all = {0};
+  const trilha_status status = read_handlers(job, &all, error);
+  return status == TRILHA_OK ? trilha_relay_check_limits(&all, error) : status;
+}
+
+const trilha_job_kind trilha_relay_jobs[] = {
+    {"checkLimits", check_limits, .arguments = LIMITS, .without_log = true},
+    {0},
+};
+
 static bool post_stale(void *hosted) {
   const trilha_hosted *h = hosted;
   return trilha_async_post_stale(h->job.caller.async, h->token);
@@ -141,6 +210,8 @@ static trilha_status configure(trilha_hosted *h, trilha_error *err) {
   options.transports = h->transports;
   options.transport_count = h->transport_count;
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
+  if (h->relay != NULL) status = set_limits(h, err);
+  if (status != TRILHA_OK) return status;
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
   if (h->relay != NULL && trilha_job_flag(job, "deliversElsewhere")) trilha_relay_deliver_elsewhere(h->relay);
   const trilha_text build = trilha_job_text(job, "build");

@@ -7,6 +7,7 @@
 #include "store/history.h"
 #include "store/operator.h"
 #include "store/postgres/restore.h"
+#include "trilha/limits.h"
 
 static trilha_status inspect(trilha_outbox *outbox, trilha_inspection what, trilha_fact_visit visit, void *user,
                              trilha_error *error) {
@@ -132,6 +133,26 @@ trilha_status trilha_inspect_declared_handlers(trilha_outbox *outbox, trilha_dec
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
   declared_list list = {visit, user};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_declared_handlers(visit_declared, &list), error);
+}
+
+typedef struct limits_list {
+  trilha_destination_limits_visit visit;
+  void *user;
+} limits_list;
+
+static trilha_status visit_limits(void *user, const trilha_sql_destination_limits_row *row, trilha_error *err) {
+  const limits_list *list = user;
+  const trilha_limits limits = {row->timeout_ms, row->attempts_max,   row->retry_ms,
+                                row->backoff_ms, row->backoff_max_ms, row->concurrency,
+                                row->rate,       row->period_ms,      row->per_tenant};
+  return list->visit(list->user, &(trilha_destination_limits){row->destination, row->workers, limits, row->is_waiting});
+}
+
+trilha_status trilha_inspect_limits(trilha_outbox *outbox, trilha_destination_limits_visit visit, void *user,
+                                    trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  limits_list list = {visit, user};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_destination_limits(visit_limits, &list), error);
 }
 
 typedef struct obstacle_list {

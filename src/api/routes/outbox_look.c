@@ -1,5 +1,6 @@
 /* routes: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
 #include "routes/routes_internal.h"
+#include "view/limits.h"
 #include "view/outbox.h"
 #include "view/quota_holders.h"
 
@@ -126,6 +127,11 @@ static trilha_status add_handler(void *out, const trilha_declared_handler *handl
   return TRILHA_OK;
 }
 
+static trilha_status add_limits(void *out, const trilha_destination_limits *limits) {
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_limits, limits);
+  return TRILHA_OK;
+}
+
 static trilha_status workers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   rows r = rows_begin(call);
   (void)user;
@@ -133,6 +139,9 @@ static trilha_status workers(trilha_call *call, trilha_outbox *outbox, void *use
   trilha_json_close_array(r.out);
   trilha_json_open_array(r.out, "handlers");
   if (status == TRILHA_OK) status = trilha_inspect_declared_handlers(outbox, add_handler, r.out, error);
+  trilha_json_close_array(r.out);
+  trilha_json_open_array(r.out, "limits");
+  if (status == TRILHA_OK) status = trilha_inspect_limits(outbox, add_limits, r.out, error);
   trilha_view_close_list(r.out);
   return status;
 }

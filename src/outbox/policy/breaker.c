@@ -134,13 +134,17 @@ static bool passed_since(const trilha_breaker *b, int64_t failed_us) {
   return failed_us != 0 && (b->state == PASSING || failed_us < b->failing_since_us);
 }
 
+static bool has_configured_end(const context *c) {
+  return c->policy->attempts_max != 0 || c->policy->retry_ms != 0;
+}
+
 /* An error in a single lane may well be its message's own. Configured attempts are meant to end such a message, and
  * probes would repeat whatever a handler does before it fails. */
 static bool may_be_outage(const context *c, const trilha_breaker *b, const trilha_result *r) {
   if (r->kind == TRILHA_RESULT_REFUSED) return b->lanes >= TRILHA_BREAKER_FAILURES_MAX;
   if (r->kind != TRILHA_RESULT_ERROR && r->kind != TRILHA_RESULT_MESSAGE_ERROR) return true;
   const bool widespread = b->lanes > 1 || trilha_breaker_is_outage(b->state);
-  if (c->policy->attempts_max == 0) return widespread || !r->of_handler;
+  if (!has_configured_end(c)) return widespread || !r->of_handler;
   return widespread && r->kind == TRILHA_RESULT_ERROR;
 }
 
@@ -149,6 +153,8 @@ static bool explains(const context *c, const trilha_breaker *b, const trilha_res
 }
 
 static bool is_last_attempt(const context *c, const trilha_result *r) {
+  if (c->policy->retry_ms != 0)
+    return r->failing_since_us != 0 && (c->now_us - r->failing_since_us) / 1000 >= c->policy->retry_ms;
   return c->policy->attempts_max != 0 && r->attempts + 1 >= c->policy->attempts_max;
 }
 
@@ -219,7 +225,7 @@ static bool outlived_outage(const context *c, const trilha_result *r) {
 
 static bool is_fatal(const context *c, const trilha_result *r) {
   if (r->kind == TRILHA_RESULT_REFUSED || is_last_attempt(c, r)) return true;
-  return c->policy->attempts_max == 0 && (r->own || r->recurs) && r->attempts + 1 >= TRILHA_POLICY_RETRY_ATTEMPTS &&
+  return !has_configured_end(c) && (r->own || r->recurs) && r->attempts + 1 >= TRILHA_POLICY_RETRY_ATTEMPTS &&
          r->failing_since_us != 0 && c->now_us - r->failing_since_us >= RETRY_US;
 }
 

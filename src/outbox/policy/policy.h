@@ -29,6 +29,7 @@ enum {
 typedef struct trilha_policy {
   int64_t backoff_ms, backoff_max_ms;
   int64_t attempts_max; /* 0: the time decides */
+  int64_t retry_ms;     /* a configured time, in place of attempts_max; 0: none */
 } trilha_policy;
 
 typedef enum trilha_result_kind {

@@ -47,7 +47,7 @@ static size_t share_of(const trilha_sending *lane, size_t room) {
 /* Only a batch's first lane is renewed for it: while others were, its own lease would run on. */
 static bool has_time(const trilha_sending *lane) {
   const trilha_relay_options *o = &lane->round->worker->relay->options;
-  return trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > (int64_t)o->timeout_ms + o->margin_ms;
+  return trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > lane->round->rules->timeout_ms + o->margin_ms;
 }
 
 size_t trilha_relay_gather(trilha_relay_round *round) {
@@ -117,7 +117,7 @@ static void tell_split(const trilha_sending *first) {
 /* A batch has the time-out of one message. One that failed may have ended early, and allows no more than before. */
 static void learn_pace(trilha_relay_round *round, const trilha_relay_batch *batch, bool accepted) {
   int64_t each_ns = (trilha_clock_monotonic_ns() - batch->begun_ns) / (int64_t)batch->count + 1;
-  int64_t fit = round->worker->relay->options.timeout_ms * INT64_C(1000000) / TRILHA_RELAY_BATCH_TIME_SHARE / each_ns;
+  int64_t fit = round->rules->timeout_ms * INT64_C(1000000) / TRILHA_RELAY_BATCH_TIME_SHARE / each_ns;
   size_t size = fit < 2 ? 2 : fit < TRILHA_TRANSPORT_BATCH_MAX ? (size_t)fit : TRILHA_TRANSPORT_BATCH_MAX;
   if (accepted || size < round->batch_size) round->batch_size = size;
 }

@@ -140,9 +140,9 @@ static void note_quota(trilha_relay *relay, unsigned quota) {
 }
 
 /* What fails from here on is left to the next run: else one lane would fall due again while another is tried. */
-static void note_first_lease(trilha_relay *relay, const trilha_lane_lease *first) {
-  int64_t none = 0, begun_us = first->until_us - relay->options.lease_ms * INT64_C(1000);
-  atomic_compare_exchange_strong(&relay->first_lease_us, &none, begun_us);
+static void note_first_lease(const trilha_relay_round *round, const trilha_lane_lease *first) {
+  int64_t none = 0, begun_us = first->until_us - round->rules->lease_ms * 1000;
+  atomic_compare_exchange_strong(&round->worker->relay->first_lease_us, &none, begun_us);
 }
 
 trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes) {
@@ -152,10 +152,11 @@ trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes) {
                         .after = trilha_text_of(round->schedule.after),
                         .lanes = lanes,
                         .quota = relay->quota_grows ? 0 : relay->options.tenant_quota,
-                        .lease_ms = relay->options.lease_ms,
+                        .lease_ms = round->rules->lease_ms,
                         .failed_before_us = trilha_relay_failed_before_us(round),
                         .ret_gate = &round->gate,
-                        .max_in_flight = round->max_in_flight,
+                        .max_in_flight = round->rules->max_in_flight,
+                        .limits = round->rules->claim,
                         .started_us = round->worker->started_us};
 }
 
@@ -163,7 +164,7 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
                            trilha_error *err) {
   const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
-  trilha_deadline end = trilha_deadline_in_ms(o->lease_ms);
+  trilha_deadline end = trilha_deadline_in_ms(round->rules->lease_ms);
   trilha_text after = {0};
   const bool was_shut = round->gate.shut;
   group->begun_ns = trilha_clock_monotonic_ns();
@@ -171,9 +172,11 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   if (status != TRILHA_OK) return status;
   trilha_relay_route_found(round);
   if (round->gate.shut && !was_shut) trilha_relay_log_crash_pause(round);
-  if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
+  if (o->once && group->count > 0) note_first_lease(round, &group->leases[0]);
   if (round->gate.any_suspect && round->isolation.aggregate_id == 0) trilha_relay_look_for_suspect(round);
-  if (asked->grant_count == 0 && asked->suspect == 0) plan_next(round, group->count, after);
+  if (group->count > 0) round->served_ns = group->begun_ns;
+  if (asked->grant_count == 0 && asked->suspect == 0)
+    plan_next(round, group->count, trilha_relay_next_tenant_after(round, group, after));
   for (size_t i = 0; i < group->count; i++)
     group->lanes[i] = (trilha_sending){.round = round,
                                        .group = group,
@@ -215,14 +218,14 @@ static trilha_status charge(trilha_relay_round *round, trilha_relay_group *group
 static size_t run_for(const trilha_relay_round *round, size_t lanes) {
   const trilha_relay *relay = round->worker->relay;
   const size_t share = TRILHA_RELAY_CLAIM_MESSAGES / lanes;
+  if (round->rules->claim.has_rate) return 2; /* the second only shows whether the lane has more */
   if (!round->extends || !relay->run_grows || share <= relay->options.run) return relay->options.run;
   return share < TRILHA_RELAY_RUN_MAX ? share : TRILHA_RELAY_RUN_MAX;
 }
 
 static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
-  const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
-  reading r = {.group = group, .lease_ms = o->lease_ms};
+  reading r = {.group = group, .lease_ms = round->rules->lease_ms};
   if (group->count == 0) return TRILHA_OK;
   group->run = run_for(round, group->count);
   if (TRILHA_FAULT("relay.claim.after"))
@@ -246,6 +249,7 @@ static void enter(trilha_sending *lane, bool sends) {
                             .kind = lane->count < lane->group->run ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   lane->round->open++;
   trilha_relay_shorten_suspect_run(lane);
+  if (lane->round->rules->claim.has_rate && lane->count > 1) lane->count = 1; /* the claim has counted one */
   if (lane->count == 0 && lane->group->is_cut) sends = false;
   if (!sends) lane->outcome.kind = TRILHA_LANE_RELEASED;
   if (!sends || trilha_relay_fail_if_exhausted(lane) || lane->count == 0) {
@@ -292,7 +296,8 @@ trilha_lanes trilha_relay_lanes(trilha_relay_round *round) {
   const trilha_transport *transport = round->transport;
   int64_t concurrency = relay->lanes_grow ? TRILHA_RELAY_LANES_FIRST : relay->options.lanes;
   if (transport->begin == NULL && transport->at_once < concurrency) concurrency = transport->at_once;
-  if (round->max_in_flight != 0 && round->max_in_flight < concurrency) concurrency = round->max_in_flight;
+  if (round->rules->max_in_flight != 0 && round->rules->max_in_flight < concurrency)
+    concurrency = round->rules->max_in_flight;
   trilha_lanes lanes = {.window = (int64_t)round->window,
                         .free = (int64_t)room_in(round),
                         .share = trilha_relay_quota(round),
@@ -352,7 +357,7 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
   trilha_outbox_store *store = round->worker->store;
   trilha_relay_group *group = make_group(round, 1);
   if (group == NULL) return trilha_error_no_memory(err);
-  reading r = {.group = group, .lease_ms = relay->options.lease_ms};
+  reading r = {.group = group, .lease_ms = round->rules->lease_ms};
   group->count = 1;
   group->run = relay->options.run;
   group->begun_ns = reservation->begun_ns;
@@ -412,6 +417,7 @@ static trilha_status claim_usual(trilha_relay_round *round, trilha_error *err) {
   asked.shares = round->shares;
   asked.share =
       trilha_budget_shares(&round->budget, &lanes, round->floors.begun_ns / 1000000, round->shares, &asked.share_count);
+  trilha_relay_divide_rate(round, &asked);
   note_quota(round->worker->relay, (unsigned)lanes.share);
   size_t count = 0;
   return trilha_relay_lease(round, &asked, &count, err);
@@ -420,7 +426,7 @@ static trilha_status claim_usual(trilha_relay_round *round, trilha_error *err) {
 static trilha_claim_schedule_view view_of(const trilha_relay_round *round) {
   return (trilha_claim_schedule_view){
       .has_room = trilha_relay_window_room(round) > 0,
-      .one_free_lane = (round->window <= 1 || round->max_in_flight == 1) && round->open == 0,
+      .one_free_lane = (round->window <= 1 || round->rules->max_in_flight == 1) && round->open == 0,
       .any_throttled = round->gate.any_throttled};
 }
 

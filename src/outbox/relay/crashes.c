@@ -6,16 +6,14 @@
 #include "relay/relay_internal.h"
 #include "store/operator.h"
 
-static trilha_sql_count_crashes_params limits_of(const trilha_relay *relay) {
-  const trilha_relay_options *o = &relay->options;
-  return (trilha_sql_count_crashes_params){
-      .backoff_ms = o->backoff_ms, .backoff_max_ms = o->backoff_max_ms, .crashes_max = o->attempts_max};
-}
-
+/* The leases may be of any destination, so the outbox's backoff applies. */
 trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, const char *dead_owner, int64_t *ret_lanes,
                                          trilha_error *err) {
-  trilha_sql_count_crashes_params params = limits_of(worker->relay);
-  params.dead_worker = trilha_text_of(dead_owner);
+  const trilha_relay_options *o = &worker->relay->options;
+  const trilha_sql_count_crashes_params params = {.dead_worker = trilha_text_of(dead_owner),
+                                                  .backoff_ms = o->backoff_ms,
+                                                  .backoff_max_ms = o->backoff_max_ms,
+                                                  .crashes_max = o->attempts_max};
   return trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_into(&params, ret_lanes), err);
 }
 
@@ -25,8 +23,11 @@ void trilha_relay_note_crashes(trilha_relay_round *round) {
 }
 
 trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_error *err) {
-  trilha_sql_count_crashes_params params = limits_of(round->worker->relay);
-  params.destination = round->transport->destination;
+  const trilha_relay_rules *rules = round->rules;
+  const trilha_sql_count_crashes_params params = {.destination = round->transport->destination,
+                                                  .backoff_ms = rules->policy.backoff_ms,
+                                                  .backoff_max_ms = rules->policy.backoff_max_ms,
+                                                  .crashes_max = rules->crashes_max};
   int64_t lanes = 0;
   round->gate.any_expired = false;
   const trilha_status status =

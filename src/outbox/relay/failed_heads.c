@@ -8,8 +8,9 @@ void trilha_relay_wake_failed_heads(trilha_relay_worker *worker) {
   trilha_relay *relay = worker->relay;
   if (worker != relay->workers || relay->has_woken_failed) return;
   relay->has_woken_failed = true;
-  if (!relay->hosted || relay->options.once || relay->policy.attempts_max != 0) return;
+  if (!relay->hosted || relay->options.once) return;
   for (size_t i = 0; i < relay->options.transport_count; i++) {
+    if (relay->rules[i].keeps_backoff) continue;
     const trilha_sql_wake_failed_heads_params params = {.destination = relay->transports[i].destination,
                                                         .lanes = TRILHA_BUDGET_BURST_MAX};
     /* After an error, the heads keep their backoff. */

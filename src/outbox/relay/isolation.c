@@ -53,7 +53,7 @@ static bool gets_second_turn(const trilha_sql_next_suspect_row *row) {
 static trilha_status keep_suspect(void *user, const trilha_sql_next_suspect_row *row, trilha_error *err) {
   trilha_relay_round *round = user;
   trilha_relay_isolation *s = &round->isolation;
-  const int64_t limit_ms = round->worker->relay->options.timeout_ms;
+  const int64_t limit_ms = round->rules->timeout_ms;
   s->aggregate_id = row->aggregate_id;
   s->rank = (trilha_suspect_rank){row->crashes, row->due_us, TRILHA_SUSPECT_TURN_MS, row->any_blamed};
   if (gets_second_turn(row) && limit_ms > s->rank.patience_ms) s->rank.patience_ms = limit_ms;

@@ -184,7 +184,7 @@ static void decide(batch *b, int64_t asked_ns) {
     const int64_t ago_ns = (s->kind == TRILHA_RESULT_ACCEPTED ? asked_ns : answered_ns) - s->begun_ns;
     b->results[i] = result_of(s, b->set.now_us - ago_ns / 1000);
   }
-  trilha_policy_apply(&b->round->worker->relay->policy, &b->set, b->results, b->count);
+  trilha_policy_apply(&b->round->rules->policy, &b->set, b->results, b->count);
   for (size_t i = 0; i < b->count; i++) {
     const trilha_result *r = &b->results[i];
     trilha_lane_outcome *o = b->sends[i].outcome;

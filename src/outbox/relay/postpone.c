@@ -10,7 +10,7 @@ trilha_postponed trilha_relay_postponed(const trilha_relay_round *round) {
   if (!trilha_relay_may_postpone(round) || round->calls == NULL) return TRILHA_POSTPONE_NOTHING;
   const trilha_account *tenant = (round->finished.count > 0 ? round->finished.head : round->calls)->ticket.account;
   trilha_handler_queue queue = {.share = trilha_relay_quota(round),
-                                .is_urgent = trilha_relay_window_room(round) == 0 || round->max_in_flight != 0 ||
+                                .is_urgent = trilha_relay_window_room(round) == 0 || trilha_relay_is_limited(round) ||
                                              round->gate.failing || round->gate.any_throttled ||
                                              !trilha_relay_takes_more(round->worker->relay)};
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)

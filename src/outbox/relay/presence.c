@@ -48,9 +48,10 @@ static void now_told(trilha_relay *relay, const trilha_relay_counts *since) {
   relay->told.leases_lost += since->leases_lost;
 }
 
-/* What each transport guarantees, and whether the relay has its erasure ledger, once for each relay. */
+/* Each transport's limits and guarantee, and whether the relay has its erasure ledger, once for each relay. */
 static void declare(trilha_relay *relay, trilha_outbox_store *store) {
   if (atomic_exchange(&relay->declared, true)) return;
+  if (!trilha_relay_store_limits(relay, store)) atomic_store(&relay->declared, false);
   const trilha_sql_history_worker_ledger_params ledger = {.worker = owner_of(relay),
                                                           .has_ledger = !atomic_load(&relay->misses_ledger)};
   if (relay->names_ledger &&
@@ -106,7 +107,7 @@ static void beat(trilha_relay_worker *worker) {
       .threads = relay->options.workers,
       .tenant_quota = trilha_relay_quota_to_tell(relay),
       .quota_per_thread = relay->quota_grows,
-      .expected_ms = INT64_C(1) * BEATS_MISSED_MAX * TRILHA_RELAY_BEAT_MS + relay->options.timeout_ms,
+      .expected_ms = INT64_C(1) * BEATS_MISSED_MAX * TRILHA_RELAY_BEAT_MS + trilha_relay_longest_of(relay).timeout_ms,
       .since = untold(relay),
       .build = trilha_text_of(relay->build_id),
       .steady = trilha_relay_beats_steadily(relay)};

@@ -188,12 +188,13 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;
   if (!counts_attempts) warn_of_short_retention(&filled);
-  r->policy = (trilha_policy){filled.backoff_ms, filled.backoff_max_ms, counts_attempts ? filled.attempts_max : 0};
+  r->policy = (trilha_policy){filled.backoff_ms, filled.backoff_max_ms, counts_attempts ? filled.attempts_max : 0, 0};
   name_owner(r);
   if (!copy_options(r, &filled)) {
     trilha_relay_release(r);
     return trilha_error_no_memory(err);
   }
+  trilha_relay_inherit_rules(r);
   *ret_relay = r;
   return TRILHA_OK;
 }
@@ -212,6 +213,7 @@ void trilha_relay_release(trilha_relay *take_relay) {
   for (size_t i = 0; r->transports != NULL && i < r->options.transport_count; i++) {
     free_text(r->transports[i].destination.data);
     free_text(r->transports[i].because);
+    trilha_buffer_done(&r->rules[i].json);
   }
   for (size_t i = 0; i < TRILHA_RELAY_RESERVATIONS; i++) {
     free(r->reservations[i].report);

@@ -15,6 +15,7 @@
 #include "policy/policy.h"
 #include "policy/schedule.h"
 #include "relay/relay.h"
+#include "relay/rules.h"
 #include "store/backfill.h"
 #include "store/history.h"
 #include "store/watcher.h"
@@ -262,6 +263,7 @@ trilha_deadline trilha_relay_floors_next(const trilha_relay_floors *floors);
 struct trilha_relay_round {
   trilha_relay_worker *worker;
   const trilha_transport *transport;
+  const trilha_relay_rules *rules;
   trilha_claim_schedule schedule;
   trilha_batching batching;
   trilha_postponed postponed; /* in its last turn */
@@ -293,12 +295,12 @@ struct trilha_relay_round {
   bool in_process;                    /* the transport is a hosted relay's handlers */
   bool has_unread_lease;              /* a save's lease could not be read, so saves get no more */
   bool extends;                       /* the transport takes several messages of a lane in one sending */
-  unsigned max_in_flight;             /* of all workers; 0: no limit */
   trilha_relay_send_heads send_heads; /* may be NULL */
   trilha_budget budget;
   trilha_tenant_share *shares; /* of the claim under way */
   int64_t inbox_elsewhere_us;  /* a server that the inbox is known not to be on: source.c */
   int64_t breakers_changed_ns; /* when it last stored a breaker */
+  int64_t served_ns;           /* when a claim last gave lanes */
   int64_t settled_ms;          /* when it last settled lanes */
   struct trilha_relay_log_limit {
     trilha_deadline until;
@@ -384,7 +386,8 @@ typedef struct trilha_relay_refusals {
 
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
-  trilha_policy policy;
+  trilha_policy policy;         /* of the destinations that have none of their own */
+  trilha_relay_rules rules[TRILHA_OUTBOX_DESTINATIONS_MAX];
   int64_t poll_ms; /* the interval of its destinations' watches */
   trilha_relay_send_heads send_heads[TRILHA_OUTBOX_DESTINATIONS_MAX];
   trilha_relay_opener open;
@@ -468,6 +471,27 @@ static inline bool trilha_relay_may_claim(const trilha_relay_worker *worker) {
 static inline size_t trilha_relay_open_max(const trilha_relay *relay) {
   return (size_t)relay->options.lanes + TRILHA_RELAY_RESERVATIONS;
 }
+
+/* Whether a limit that counts all workers applies to its claims. */
+static inline bool trilha_relay_is_limited(const trilha_relay_round *round) {
+  return round->rules->max_in_flight != 0 || round->rules->claim.has_rate;
+}
+
+/* limits.c */
+void trilha_relay_inherit_rules(trilha_relay *relay);
+typedef struct trilha_relay_longest {
+  int64_t timeout_ms, lease_ms;
+} trilha_relay_longest;
+trilha_relay_longest trilha_relay_longest_of(const trilha_relay *relay);
+/* For operators. It writes nothing if no handler has settings. False: it failed. */
+bool trilha_relay_store_limits(const trilha_relay *relay, trilha_outbox_store *store);
+/* Lowers the tenants' shares of a usual claim. */
+void trilha_relay_divide_rate(const trilha_relay_round *round, trilha_claim *claim);
+/* The tenant after which the next usual claim begins, given the store's. */
+trilha_text trilha_relay_next_tenant_after(const trilha_relay_round *round, const trilha_relay_group *group,
+                                           trilha_text after);
+/* Whether `round` is about to claim, and `other` shares its limit and has waited longer for it. */
+bool trilha_relay_goes_first(const trilha_relay_round *other, const trilha_relay_round *round);
 
 /* live_builds.c */
 /* Call it before each heartbeat. Whether this relay has reached the database for long enough to call others silent. */

@@ -65,7 +65,7 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
   pthread_mutex_unlock(&relay->lock);
   if (!reserves) return 0;
   (void)snprintf(ret_owner, owner_size, "%s", relay->owner);
-  return relay->options.lease_ms;
+  return relay->rules[wanted.transport].lease_ms;
 }
 
 void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
@@ -107,7 +107,7 @@ static int room_in(const trilha_relay_round *round) {
 /* Limits that count all workers need the claim's lock, and the erasure ledger needs a moment without leases. */
 static bool may_offer(const trilha_relay_round *round) {
   const trilha_relay *relay = round->worker->relay;
-  return round->worker->store->op->read_saved_lane != NULL && relay->quota_grows && round->max_in_flight == 0 &&
+  return round->worker->store->op->read_saved_lane != NULL && relay->quota_grows && !trilha_relay_is_limited(round) &&
          relay->apply_ledger == NULL && trilha_relay_may_claim(round->worker) && !relay->options.once &&
          trilha_claim_schedule_has_caught_up(&round->schedule) && !round->gate.failing && !round->gate.any_throttled &&
          !round->has_unread_lease && round->budget.wary_until_ms <= trilha_clock_monotonic_ns() / 1000000;
@@ -152,7 +152,7 @@ static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *
   trilha_error own = {0};
   const bool sends = r->state == TRILHA_RESERVATION_COMMITTED && room_in(round) > 0;
   const trilha_status status = trilha_relay_take_saved_lane(round, r, sends, &own);
-  const bool has_expired = trilha_clock_monotonic_ns() - r->begun_ns > relay->options.lease_ms * INT64_C(1000000);
+  const bool has_expired = trilha_clock_monotonic_ns() - r->begun_ns > round->rules->lease_ms * 1000000;
   const bool transient = status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
   if (transient && !has_expired) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && !transient) stop_offering(round, &own);

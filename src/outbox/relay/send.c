@@ -41,7 +41,7 @@ trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, cha
                            .payload = row->payload,
                            .revision = row->revision,
                            .attempt = attempt_of(lane, at),
-                           .timeout_ms = lane->round->worker->relay->options.timeout_ms,
+                           .timeout_ms = (unsigned)lane->round->rules->timeout_ms,
                            .credential = absent_when_empty(lane->credential),
                            .enqueued_at_us = row->created_at_us};
 }
@@ -49,12 +49,12 @@ trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, cha
 /* --- leases ---------------------------------------------------------------------------------------------------- */
 
 static trilha_status renew_below(trilha_sending *lane, int64_t needed_ms) {
-  const trilha_relay_options *o = &lane->round->worker->relay->options;
+  const int64_t lease_ms = lane->round->rules->lease_ms;
   trilha_outbox_store *store = lane->round->worker->store;
   if (trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > needed_ms) return TRILHA_OK;
-  trilha_deadline fresh = trilha_deadline_in_ms(o->lease_ms);
+  trilha_deadline fresh = trilha_deadline_in_ms(lease_ms);
   trilha_error why = {0};
-  trilha_status status = store->op->renew(store, lane->round->transport->destination, lane->lease, o->lease_ms, &why);
+  trilha_status status = store->op->renew(store, lane->round->transport->destination, lane->lease, lease_ms, &why);
   if (status == TRILHA_OK) lane->lease_end = fresh;
   return status;
 }
@@ -88,7 +88,7 @@ void trilha_relay_renew_calls(trilha_relay_round *round) {
   if (!trilha_deadline_passed(trilha_relay_next_renewal(round))) return;
   for (trilha_sending *lane = round->calls; lane != NULL; lane = lane->older_call) {
     if (lane->lease_lost) continue;
-    const trilha_status status = renew_below(lane, (int64_t)o->timeout_ms + o->margin_ms);
+    const trilha_status status = renew_below(lane, round->rules->timeout_ms + o->margin_ms);
     lane->lease_lost = status == TRILHA_CONFLICT;
     if (status != TRILHA_OK && !lane->lease_lost) break; /* the others would wait for the same database */
   }
@@ -327,7 +327,7 @@ static void refuse_malformed(trilha_sending *lane) {
  * can be begun now. */
 static bool dispatch_next(trilha_relay_round *round, size_t others) {
   const trilha_relay_options *o = &round->worker->relay->options;
-  int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
+  int64_t needed_ms = round->rules->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
   const trilha_relay_action action = trilha_relay_action_of(lane, lane->at);
   const char *refusal = trilha_relay_refusal_of(lane);

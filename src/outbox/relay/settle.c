@@ -8,10 +8,10 @@
 #include "base/uuid.h"
 #include "relay/relay_internal.h"
 
-static int64_t backoff_ms(const trilha_relay *relay, int64_t failures) {
+static int64_t backoff_ms(const trilha_policy *policy, int64_t failures) {
   uint64_t random = 0;
-  if (!trilha_random_bytes(&random, sizeof random)) return relay->policy.backoff_ms;
-  return trilha_policy_backoff_ms(&relay->policy, failures, random);
+  if (!trilha_random_bytes(&random, sizeof random)) return policy->backoff_ms;
+  return trilha_policy_backoff_ms(policy, failures, random);
 }
 
 /* A broker answers partition by partition. Settling each answer by itself would make every later claim as small. The
@@ -53,11 +53,11 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   trilha_error *why = &lane->result.error;
   if (why->code[0] == '\0')
     trilha_error_set(why, status, "SEND_FAILED", "the transport gave no reason (%s)", trilha_status_name(status));
-  const trilha_relay *relay = lane->round->worker->relay;
+  const trilha_policy *policy = &lane->round->rules->policy;
   const bool refused = status == TRILHA_INVALID || status == TRILHA_CONFLICT;
-  const bool dead = refused || (relay->policy.attempts_max != 0 && failures >= relay->policy.attempts_max);
+  const bool dead = refused || (policy->attempts_max != 0 && failures >= policy->attempts_max);
   o->kind = dead ? TRILHA_LANE_DEAD : TRILHA_LANE_FAILED;
-  o->delay_ms = dead ? 0 : backoff_ms(relay, failures);
+  o->delay_ms = dead ? 0 : backoff_ms(policy, failures);
   o->code = trilha_text_of(why->code);
   o->cause = lane->cause;
   size_t size = strlen(why->text);
@@ -68,7 +68,7 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
 
 /* The pause grows with the age of the failure, because every try of every such lane costs a claim and a settle. */
 void trilha_relay_defer(trilha_sending *lane) {
-  const trilha_relay_options *o = &lane->round->worker->relay->options;
+  const trilha_policy *o = &lane->round->rules->policy;
   const int64_t most = o->backoff_max_ms < TRILHA_RELAY_DEFER_MS_MAX ? o->backoff_max_ms : TRILHA_RELAY_DEFER_MS_MAX;
   const int64_t pause = o->backoff_ms + lane->lasted_ms / 4;
   const uint64_t half = (uint64_t)(pause < most ? pause : most) / 2;
@@ -162,7 +162,7 @@ static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
     trilha_status status = trilha_relay_store_outcomes(round, &own);
     if (status == TRILHA_OK) return TRILHA_OK;
     if (!repeats || !may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
-    trilha_clock_sleep_ms(backoff_ms(round->worker->relay, 1));
+    trilha_clock_sleep_ms(backoff_ms(&round->worker->relay->policy, 1));
   }
 }
 

@@ -23,16 +23,16 @@ void trilha_relay_shorten_suspect_run(trilha_sending *lane) {
 }
 
 bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
-  const trilha_relay *relay = lane->round->worker->relay;
+  const trilha_relay_rules *rules = lane->round->rules;
   const int64_t crashes = lane->lease->expired_leases;
-  const int64_t used = relay->policy.attempts_max != 0 ? lane->lease->attempts : crashes;
+  const int64_t used = rules->policy.attempts_max != 0 ? lane->lease->attempts : crashes;
   /* If no send has failed, every attempt was a crash. A lane left by 0.3.0 or earlier has no count of crashes. */
   const int64_t in_a_row = lane->lease->failed_us == 0 && !lane->isolated ? lane->lease->attempts : crashes;
   const bool may_be_bystander = crashes > 0 && in_a_row < TRILHA_CRASHES_BEFORE_BLAME;
-  if (used < relay->options.attempts_max || may_be_bystander) return false;
+  if (used < rules->crashes_max || may_be_bystander) return false;
   trilha_error_set(&lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
                    "no attempt is left after %lld of %lld: the last attempt's lease expired, or the limit was lowered",
-                   (long long)used, (long long)relay->options.attempts_max);
+                   (long long)used, (long long)rules->crashes_max);
   trilha_relay_fail(lane, TRILHA_CONFLICT, used);
   return true;
 }

@@ -46,7 +46,7 @@ static trilha_status claim_granted(trilha_relay_round *round, const trilha_lanes
   claim.lanes = lanes->free;
   claim.grants = list.tenants;
   claim.grant_count = trilha_budget_grant(&round->budget, lanes, now_ms, list.tenants, list.count);
-  claim.probe_ms = trilha_policy_probe_ms(&round->worker->relay->policy);
+  claim.probe_ms = trilha_policy_probe_ms(&round->rules->policy);
   return claim.grant_count == 0 ? TRILHA_OK : trilha_relay_lease(round, &claim, ret_taken, err);
 }
 

@@ -86,6 +86,7 @@ static bool has_slow_call(const trilha_relay_round *round, int64_t now_ns) {
 static bool may_double(const trilha_relay_round *round, const trilha_relay_group *group) {
   enum { CLAIM_TIMES = 4 };
   if (round->window < TRILHA_RELAY_LANES_MAX) return true;
+  if (round->rules->policy.attempts_max != 0) return false; /* as in trilha_relay_window_allow() */
   if (round->window >= round->worker->relay->options.lanes) return false;
   if (round->send_heads != NULL) return round->window < TRILHA_RELAY_BATCHED_LANES;
   const int64_t now_ns = trilha_clock_monotonic_ns();

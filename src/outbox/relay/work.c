@@ -61,6 +61,18 @@ static trilha_status after_claim(trilha_relay_round *round, trilha_status status
   return status;
 }
 
+/* Destinations that share a limit take turns, because the messages of one may wait for those of another. */
+static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
+  trilha_relay_worker *w = round->worker;
+  trilha_status status = TRILHA_OK;
+  for (trilha_relay_round *other = w->rounds; status == TRILHA_OK && other < w->rounds + rounds_of(w); other++) {
+    if (!trilha_relay_goes_first(other, round) || !may_claim(other)) continue;
+    trilha_relay_claim_soon(other);
+    status = after_claim(other, trilha_relay_claim(other, err), err);
+  }
+  return status == TRILHA_OK ? after_claim(round, trilha_relay_claim(round, err), err) : status;
+}
+
 static trilha_status adopt(trilha_relay_round *round, trilha_error *err) {
   const trilha_status status = trilha_relay_adopt(round, err);
   round->worker->claim_failed = status != TRILHA_OK;
@@ -79,7 +91,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   round->postponed = trilha_relay_postponed(round);
   if (status == TRILHA_OK && is_time_to_settle(round)) status = settle(round, err);
   if (status == TRILHA_OK) status = adopt(round, err); /* what was saved meanwhile need not wait for the claim too */
-  if (status == TRILHA_OK && may_claim(round)) status = after_claim(round, trilha_relay_claim(round, err), err);
+  if (status == TRILHA_OK && may_claim(round)) status = claim(round, err);
   if (status == TRILHA_OK) trilha_relay_dispatch(round); /* before the next destination waits for the database */
   trilha_relay_update_offer(round);
   return status;
@@ -295,7 +307,7 @@ static void log_wait(const trilha_relay_worker *w, const trilha_error *why) {
 
 static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
   const trilha_relay_options *o = &w->relay->options;
-  w->outage.lanes_due = trilha_deadline_in_ms((int64_t)o->lease_ms + o->margin_ms + o->scan_ms);
+  w->outage.lanes_due = trilha_deadline_in_ms(trilha_relay_longest_of(w->relay).lease_ms + o->margin_ms + o->scan_ms);
   if (trilha_relay_outage_is_told(&w->outage, why->code)) log_wait(w, why);
   const trilha_deadline until = trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS);
   while (!trilha_relay_stops(w->relay) && !trilha_deadline_passed(until)) sleep_until(w, until);
@@ -398,14 +410,14 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
     trilha_relay_round *round = &w->rounds[i];
     *round = (trilha_relay_round){.worker = w,
                                   .transport = &w->relay->transports[i],
-                                  .max_in_flight = w->relay->transports[i].max_in_flight,
+                                  .rules = &w->relay->rules[i],
                                   .send_heads = w->relay->send_heads[i],
-                                  .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
+                                  .budget.run_ms = w->relay->options.once ? 2 * w->relay->rules[i].lease_ms : 0,
                                   .batch_size = TRILHA_RELAY_BATCH_FIRST};
     const trilha_claim_schedule_options timing = {.poll_ms = w->relay->poll_ms,
                                                   .scan_ms = w->relay->options.scan_ms,
                                                   .once = w->relay->options.once,
-                                                  .limits_flight = round->max_in_flight != 0};
+                                                  .limits_flight = trilha_relay_is_limited(round)};
     trilha_claim_schedule_init(&round->schedule, timing, trilha_clock_monotonic_ns());
     trilha_relay_senders_init(&round->senders);
     trilha_relay_window_init(round);

@@ -23,7 +23,7 @@ bool trilha_config_destination_serves(const trilha_config_destination *destinati
 static trilha_status take_transport(trilha_config_destination *d, trilha_error *err) {
   for (size_t i = 0; i < d->node->count; i++) {
     const trilha_config_node *member = &d->node->children[i];
-    if (member->text != NULL || member->words != NULL) continue;
+    if (member->text != NULL || member->words != NULL || member == d->rate_limit) continue;
     if (d->transport != NULL)
       return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID", "destination %s has both %s and %s: keep one",
                               d->name, d->transport->name, member->name);
@@ -94,6 +94,17 @@ static const char *mistake_in_history(const trilha_config *config, const trilha_
   return NULL;
 }
 
+static void take_limits(trilha_config_destination *d) {
+  d->max_in_flight = trilha_node_number(d->node, "max_in_flight");
+  d->timeout_ms = trilha_node_number(d->node, "timeout_ms");
+  d->max_attempts = trilha_node_number(d->node, "max_attempts");
+  d->retry_for_ms = trilha_node_number(d->node, "retry_for_ms");
+  d->initial_backoff_ms = trilha_node_number(d->node, "initial_backoff_ms");
+  d->max_backoff_ms = trilha_node_number(d->node, "max_backoff_ms");
+  d->concurrency = trilha_node_number(d->node, "concurrency");
+  d->rate_limit = trilha_node_member(d->node, "rate_limit");
+}
+
 static trilha_status take_destinations(trilha_config *config, const trilha_config_node *list, trilha_error *err) {
   config->destinations = trilha_arena_array(&config->arena, list->count + 1, sizeof *config->destinations);
   if (config->destinations == NULL) return trilha_error_no_memory(err);
@@ -106,7 +117,7 @@ static trilha_status take_destinations(trilha_config *config, const trilha_confi
     d->formerly = trilha_node_text(d->node, "formerly");
     d->from = trilha_node_text(d->node, "from");
     d->credential = trilha_node_text(d->node, "service");
-    d->max_in_flight = trilha_node_number(d->node, "max_in_flight");
+    take_limits(d);
     status = take_transport(d, err);
     if (status == TRILHA_OK) status = check_sources(config, d, err);
   }

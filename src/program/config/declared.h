@@ -15,6 +15,8 @@ typedef struct trilha_config_destination {
   const char *credential;   /* for service grants; may be NULL */
   bool inherits_credential; /* a subcommand took it from the file, and may have another login than the service */
   int64_t max_in_flight;    /* 0: no limit */
+  int64_t timeout_ms, max_attempts, retry_for_ms, initial_backoff_ms, max_backoff_ms, concurrency; /* 0: not set */
+  const trilha_config_node *rate_limit;                                                            /* may be NULL */
   const trilha_config_node *transport; /* the entry's one object; its name is the kind, such as "webhook" */
   const trilha_config_node *node;      /* the whole entry */
 } trilha_config_destination;

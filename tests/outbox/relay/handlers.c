@@ -100,6 +100,7 @@ void handlers_start(handlers *h) {
   options.transports = transports;
   options.transport_count = 2;
   assert_int_equal(trilha_relay_new(&options, &h->relay, NULL), TRILHA_OK);
+  assert_int_equal(trilha_relay_set_limits(h->relay, &h->limits, NULL), TRILHA_OK);
   trilha_relay_host(h->relay, false);
   h->has_ended = false;
   assert_int_equal(pthread_create(&h->thread, NULL, work, h), 0);

@@ -4,6 +4,7 @@
 #define TRILHA_TESTS_RELAY_HANDLERS_H
 
 #include "relay/destination.h"
+#include "relay/limits.h"
 #include "relay/relay_internal.h"
 
 #define WAIT_UNTIL(condition)                                                                            \
@@ -18,6 +19,7 @@ typedef struct handlers {
   trilha_fixture *fixture;
   trilha_producer producer;
   trilha_relay_options options; /* for handlers_start() */
+  trilha_relay_limits limits;   /* likewise */
   trilha_relay *relay;
   pthread_t thread;
   trilha_sending *calls[HANDLER_CALLS_MAX];

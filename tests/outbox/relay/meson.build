@@ -7,7 +7,7 @@ foreach name, program : {'relay' : 'test_relay', 'relay-lanes' : 'test_lanes', '
     'relay-outage' : 'test_outage', 'relay-restored' : 'test_restored', 'relay-isolation' : 'test_isolation',
     'relay-backfill' : 'test_backfill', 'relay-delayed' : 'test_delayed', 'relay-reset' : 'test_reset', 'relay-prefetch' : 'test_prefetch',
     'relay-memory' : 'test_memory', 'relay-skipping' : 'test_skipping', 'relay-transition' : 'test_transition',
-    'relay-classes' : 'test_classes', 'relay-debts' : 'test_debts',
+    'relay-limits' : 'test_limits', 'relay-classes' : 'test_classes', 'relay-debts' : 'test_debts',
     'relay-postpone' : 'test_postpone', 'relay-reservations' : 'test_reservations', 'relay-suspects' : 'test_suspects'}
   built = executable(program, program + '.c', dependencies : dep_relay_destination,
     link_args : name == 'relay-suspects' ? ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=pthread_cond_timedwait'] : [])

@@ -498,6 +498,25 @@ static void a_relay_with_a_quota_offers_nothing(void **state) {
   }
 }
 
+static void offers_nothing_with(void **state, trilha_limits limits) {
+  const trilha_limited_handler handler = {TRILHA_TEXT("everything"), .limits = limits};
+  ((handlers *)*state)->limits = (trilha_relay_limits){.handlers = &handler, .count = 1};
+  handlers *h = started(state);
+  for (int i = 0; i < 3; i++) {
+    save s = {.message = trilha_producer_say(&h->producer, "acme", "1")};
+    assert_false(reserves(h, &s, FIRST));
+    expect_delivery(h, &s);
+  }
+}
+
+static void a_name_with_a_rate_limit_offers_nothing(void **state) {
+  offers_nothing_with(state, (trilha_limits){.rate = 100, .period_ms = 1000});
+}
+
+static void a_name_with_a_concurrency_offers_nothing(void **state) {
+  offers_nothing_with(state, (trilha_limits){.concurrency = 8});
+}
+
 static void a_shutdown_waits_for_the_commit_and_gives_its_lane_back(void **state) {
   handlers *h = started(state);
   save s = begin(h, "1");
@@ -720,6 +739,8 @@ int main(void) {
       HANDLERS_TEST(a_repeated_message_id_leaves_the_running_call_its_lease),
       HANDLERS_TEST(a_reservation_keeps_no_room_from_a_claim_and_adds_no_call_beyond_the_limit),
       HANDLERS_TEST(a_relay_with_a_quota_offers_nothing),
+      HANDLERS_TEST(a_name_with_a_rate_limit_offers_nothing),
+      HANDLERS_TEST(a_name_with_a_concurrency_offers_nothing),
       HANDLERS_TEST(a_shutdown_waits_for_the_commit_and_gives_its_lane_back),
       HANDLERS_TEST(a_slow_worker_that_stops_leaves_no_lease_behind),
       HANDLERS_TEST(a_save_that_was_slow_before_the_shutdown_is_not_left_behind),

@@ -15,7 +15,8 @@ SCHEMA = json.loads((program.ROOT / "docs/trilha.schema.json").read_text())["pro
 
 def test_a_new_setting_needs_a_decision_on_what_commands_inherit() -> None:
     destination = SCHEMA["destinations"]["items"]["properties"]
-    assert set(destination) == {"name", "types", "formerly", "from", "sources", "max_in_flight", "service", "webhook", "exec", "kafka", "log"}
+    assert set(destination) == {"name", "types", "formerly", "from", "sources", "max_in_flight", "service", "webhook", "exec", "kafka", "log",
+                                "timeout_ms", "max_attempts", "retry_for_ms", "initial_backoff_ms", "max_backoff_ms", "concurrency", "rate_limit"}
     assert set(destination["webhook"]["properties"]) == {
         "url", "secret_file", "secrets", "authorization", "headers", "allow_networks", "structured", "id_per_revision", "permanent_statuses",
         "ca_file", "client_certificate", "client_key", "proxy", "proxy_ca_file", "proxy_resolves"}
@@ -111,6 +112,20 @@ def test_a_declared_program_or_log_needs_no_flag_and_the_limit_holds_with_one() 
         shop.send(1, 2)
         shop.run(*WORKER, "--all-sources")
         assert len(shop.rows("events", "list")) == 1
+
+
+def test_a_declared_rate_holds_over_runs_and_a_conflict_names_the_destination() -> None:
+    entry = {"name": "erp", "rate_limit": {"max": 2, "period_ms": 3600000}, "exec": {"command": ["sh", "-c", "cat >> got"]}}
+    with Shop() as shop:
+        shop.configure(json.dumps(entry))
+        for lane in range(4):
+            shop.send(lane, 1)
+        for _ in range(2):
+            shop.run(*WORKER)
+        assert len(shop.lines("got")) == 2
+        shop.configure(json.dumps({**entry, "max_attempts": 3, "retry_for_ms": 1000}))
+        refused = shop.folder.run(*WORKER)
+        assert refused.status != 0 and "handler 'erp' has a maximum of attempts" in refused.err, refused.err
 
 
 def test_require_full_keeps_a_partial_event_from_every_handler() -> None:

@@ -4,7 +4,28 @@ namespace Trilha;
 /// <param name="Destination">The handlers of the module that owns it, or its transport.</param>
 /// <param name="Guests">Handlers of other modules, which are moving from or to this destination. Each module commits by itself.</param>
 /// <param name="SlotsOf">The destination of this build whose slots they use.</param>
-internal sealed record Receiver(Destination Destination, List<Destination> Guests, string SlotsOf);
+internal sealed record Receiver(Destination Destination, List<Destination> Guests, string SlotsOf)
+{
+    private const long DefaultTimeoutMs = 30_000;
+
+    /// <summary>Null unless a handler of this relay has limits. The library's time limit is then the longest of the destination.</summary>
+    public RelayArguments? Limited { get; init; }
+
+    public IEnumerable<Destination> All => Guests.Append(Destination);
+
+    /// <summary>The longest limit of the message's handlers; null for the library's.</summary>
+    public long? TimeoutMsOf(MessageContext message) =>
+        Limited is null || Destination.Transport is not null
+            ? null
+            : All.SelectMany(each => each.HandlersOf(message))
+                .Max(each =>
+                    (long?)(
+                        LimitedHandler.Milliseconds(each.Handler.Limits?.Timeout)
+                        ?? Limited.TimeoutMs
+                        ?? DefaultTimeoutMs
+                    )
+                );
+}
 
 /// <summary>The handlers and routes that this process declares to one outbox. The C library compares builds, and says where each handler runs.</summary>
 internal sealed class Declaration
@@ -63,6 +84,9 @@ internal sealed class Declaration
                     RelayHandle.CallWithoutRelay<object?>("checkLedger", new LedgerArguments(relay.Url, erasures))
                 )
                 .ConfigureAwait(false);
+        // A mistake must stop the start before the declaration changes a route.
+        if (LimitedHandler.AllOf(relay, relay.Destinations.Select(name => host.Destinations[name])) is { } unplaced)
+            RelayHandle.CallWithoutRelay<object?>("checkLimits", new LimitArguments(unplaced));
         var result = IsNeeded
             ? await OutboxJobs
                 .RunBlocking(() =>
@@ -77,11 +101,15 @@ internal sealed class Declaration
             host.Logger.FromIgnored(item.Place!, item.Type, item.Name);
         var inboxMoves = await ReadInboxMovesAsync(result).ConfigureAwait(false);
         var receivers = Place(result, inboxMoves);
+        var limits = LimitedHandler.AllOf(relay, receivers.Values.SelectMany(each => each.All));
+        if (limits is not null)
+            receivers = receivers.ToDictionary(each => each.Key, each => each.Value with { Limited = relay });
         return new(
             relay with
             {
                 Destinations = [.. receivers.Keys],
                 Build = result.Build,
+                Limits = limits,
             },
             receivers,
             result.Missing.Count > 0

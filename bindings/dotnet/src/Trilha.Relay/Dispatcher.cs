@@ -72,7 +72,10 @@ internal sealed class Dispatcher(
     {
         try
         {
-            Slot slot = new(handle, id, slots[receiver.SlotsOf], message, stopping, call.Cancellation.Token);
+            Slot slot = new(handle, id, slots[receiver.SlotsOf], message, stopping, call.Cancellation.Token)
+            {
+                TimeoutMs = receiver.TimeoutMsOf(message),
+            };
             // A handler that hangs for good gives up its slot when the library gives up on it.
             var handler = Task.Run(() => HandleAsync(id, receiver, message, call, slot), CancellationToken.None);
             await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -177,6 +180,8 @@ internal sealed class Dispatcher(
     {
         private bool isHeld;
 
+        public long? TimeoutMs { get; init; }
+
         /// <summary>Whether the relay stopped, or ended the delivery, before it got the slot.</summary>
         public bool IsRefused { get; private set; }
 
@@ -187,7 +192,7 @@ internal sealed class Dispatcher(
                 !waiting.IsCancellationRequested
                 && await slots.EnterAsync(message.TenantId, message.Destination, waiting.Token).ConfigureAwait(false);
             Volatile.Write(ref isHeld, entered);
-            IsRefused = !entered || !handle.Begin(id, unlimited: Debugger.IsAttached);
+            IsRefused = !entered || !handle.Begin(id, unlimited: Debugger.IsAttached, TimeoutMs);
             if (IsRefused)
                 throw new OperationCanceledException();
         }

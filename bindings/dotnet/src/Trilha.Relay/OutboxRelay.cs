@@ -139,6 +139,7 @@ internal sealed class OutboxRelay(
             is "HANDLER_RENAMED"
                 or "HANDLER_AMBIGUOUS"
                 or "HANDLER_INBOX_CHANGED"
+                or "HANDLER_LIMITS"
                 or "HANDLER_NAME_TAKEN"
                 or "SCHEDULE_NAME_TAKEN"
                 or "BACKFILL_REFUSED"

@@ -153,4 +153,24 @@ internal static partial class Log
         "Retention is set, but only a relay deletes rows, and this process has none. Call AddTrilhaRelay(), unless another process does."
     )]
     public static partial void RetentionWithoutRelay(this ILogger logger);
+
+    [LoggerMessage(
+        400,
+        LogLevel.Debug,
+        "Module {Module} enqueued {MessageName}, which is sent if the transaction commits (message {MessageId})."
+    )]
+    public static partial void Enqueued(this ILogger logger, string module, string messageName, Guid messageId);
+
+    [LoggerMessage(
+        401,
+        LogLevel.Debug,
+        "{MessageName} was delivered to {Destination} (attempt {Attempt}, message {MessageId})."
+    )]
+    public static partial void Delivered(
+        this ILogger logger,
+        string messageName,
+        string destination,
+        int attempt,
+        Guid messageId
+    );
 }

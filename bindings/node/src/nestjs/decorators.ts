@@ -5,6 +5,7 @@ import { checkMilliseconds } from '../foundation/options.js';
 import type { Delivery } from '../handlers/delivery.js';
 import type { ConsumerOptions } from '../log/consumer.js';
 import type { SubscribeOptions } from '../log/subscriptions.js';
+import type { HandlerLimits } from '../relay/relay-limits.js';
 import type { MessageDeclaration } from './handle.js';
 import type { HandlerHistory } from './handler-history.js';
 
@@ -33,7 +34,7 @@ type LiveEvent<T extends string> = T extends keyof EventTypes
 export type Declaration =
   | { kind: 'consumer'; types: string[]; colony: string; options: ConsumeOptions }
   | { kind: 'subscriber'; types: string[]; colony: string; options: SubscribeOptions }
-  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number; history: HandlerHistory }
+  | { kind: 'outbox'; destination: string; schema: string | undefined; limits: HandlerLimits; history: HandlerHistory }
   | MessageDeclaration;
 
 // By name, because another decorator may replace the function; and by function, because a mixin may copy it.

@@ -2,12 +2,13 @@
 import { invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
 import type { Delivery } from '../handlers/delivery.js';
+import { type HandlerLimits, LIMITS } from '../relay/relay-limits.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import type { TransactionOptions } from '../transaction/options.js';
 import { declaring } from './decorators.js';
 import { type HandlerHistory, type HandlerHistoryOptions, historyOf } from './handler-history.js';
 
-export interface HandleOptions extends HandlerHistoryOptions {
+export interface HandleOptions extends HandlerHistoryOptions, HandlerLimits {
   /** False: the method runs without a transaction or an inbox, so it can get a message twice. For work outside the database. Default: true. */
   transaction?: boolean;
   /**
@@ -15,8 +16,6 @@ export interface HandleOptions extends HandlerHistoryOptions {
    * release, when none waits. Default: false.
    */
   retired?: boolean;
-  /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
-  timeoutMs?: number;
   /**
    * The isolation level of its transaction on PostgreSQL. A method that takes a lock is refused without one: give it
    * 'read committed'. Default: REPEATABLE READ, at which it runs again instead of losing an update.
@@ -54,7 +53,7 @@ const OPTIONS: OptionNames<HandleOptions> = {
   retired: true,
   formerly: true,
   from: true,
-  timeoutMs: true,
+  ...LIMITS,
   isolationLevel: true,
   consumer: true,
   sharedConsumer: true,

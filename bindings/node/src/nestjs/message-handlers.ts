@@ -8,6 +8,7 @@ import { within } from '../foundation/timers.js';
 import { Inbox } from '../outbox/inbox.js';
 import { refuseSharedType } from '../outbox/message.js';
 import type { Schedules } from '../outbox/schedules.js';
+import { limitsIn } from '../relay/relay-limits.js';
 import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
 import { sharedConsumerError } from '../relay/shared-consumers.js';
@@ -233,7 +234,7 @@ export class MessageHandlers {
       ...history,
       methods: methods.map((method) => ({
         major: majorOfMethod(method),
-        timeoutMs: method.declaration.timeoutMs,
+        limits: limitsIn(method.declaration),
         createHandler: (firstName) => withoutDataInErrors(this.handlerOf(method, firstName)),
       })),
     };

@@ -17,6 +17,7 @@ import { within } from '../foundation/timers.js';
 import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
 import { Schedules } from '../outbox/schedules.js';
 import { noteOutbox } from '../relay/outboxes.js';
+import { type HandlerLimits, LIMITS, limitsIn } from '../relay/relay-limits.js';
 import {
   BUILD,
   type InstallOutboxOptions,
@@ -64,11 +65,9 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
 };
 
 /** `formerly` and `from` apply to the types that the module's `install.routes` sends to the destination. */
-export interface OnOutboxMessageOptions extends HandlerHistoryOptions {
+export interface OnOutboxMessageOptions extends HandlerHistoryOptions, HandlerLimits {
   /** With several outboxes, the schema of the one whose destination this is. */
   schema?: string;
-  /** The time limit of each call. Default: the relay's. */
-  timeoutMs?: number;
 }
 
 /** Makes a provider's method the handler of a destination; repeat it for more. With several outboxes, `schema` says whose. */
@@ -79,12 +78,12 @@ export const OnOutboxMessage = (
   if (typeof destination !== 'string') throw invalidArgument("@OnOutboxMessage() takes a destination's name");
   const options: OnOutboxMessageOptions =
     typeof schemaOrOptions === 'string' ? { schema: schemaOrOptions } : (schemaOrOptions ?? {});
-  refuseUnknownOptions('@OnOutboxMessage()', options, { schema: true, timeoutMs: true, formerly: true, from: true });
+  refuseUnknownOptions('@OnOutboxMessage()', options, { schema: true, ...LIMITS, formerly: true, from: true });
   return declaring('OnOutboxMessage', {
     kind: 'outbox',
     destination,
     schema: options.schema,
-    timeoutMs: options.timeoutMs,
+    limits: limitsIn(options),
     history: historyOf(destination, options),
   });
 };
@@ -237,12 +236,12 @@ class RelayStarter implements OnApplicationBootstrap {
     if (running instanceof RunningRelay) await within(OUTBOX_WAIT_MS, running.warnOfUnmatchedRoutes());
   }
 
-  private destinationHandlers(items: RelayItem[]): Required<Pick<RelayOptions, 'handlers' | 'timeoutsMs'>> {
+  private destinationHandlers(items: RelayItem[]): Required<Pick<RelayOptions, 'handlers' | 'limits'>> {
     const relay = this.options.relay || undefined;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
-    const timeoutsMs = { ...relay?.timeoutsMs };
+    const limits = { ...relay?.limits };
     for (const { declaration, handler } of methodsOfOutbox(this.modules, this.options.schema)) {
-      const { destination, timeoutMs, history } = declaration;
+      const { destination, history } = declaration;
       if (handlers.has(destination))
         throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
       const isKnown = !EventBusService.isOpened(this.bus) || items.some(({ name }) => name === destination);
@@ -251,10 +250,10 @@ class RelayStarter implements OnApplicationBootstrap {
           `${handler.name} has formerly or from, which need its types: route them to '${destination}' in the module's install.routes`,
         );
       handlers.set(destination, withoutDataInErrors(handler as OutboxHandler));
-      if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
+      limits[destination] = { ...limits[destination], ...declaration.limits };
     }
     this.methods?.complete(handlers);
-    return { handlers: Object.fromEntries(handlers), timeoutsMs };
+    return { handlers: Object.fromEntries(handlers), limits };
   }
 
   private noteStart(): void {

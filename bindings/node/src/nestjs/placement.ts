@@ -3,13 +3,20 @@ import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import type { Declared, Placement } from '../relay/declaration.js';
 import type { OutboxHandler, RelayOptions } from '../relay/relay.js';
-import { type TypeHandler, withTypeHandlers } from '../relay/relay-limits.js';
+import {
+  type HandlerLimits,
+  type LimitedHandler,
+  PLACED,
+  type TypeHandler,
+  timeoutOf,
+  withTypeHandlers,
+} from '../relay/relay-limits.js';
 import type { Session } from '../session/session.js';
 
 /** @internal */
 export interface RelayItem extends Declared {
   /** The @Handle() method of each major version. Otherwise the relay's handler of `name` gets all versions. */
-  methods?: { major: string; timeoutMs?: number; createHandler(firstName: string): OutboxHandler }[];
+  methods?: { major: string; limits: HandlerLimits; createHandler(firstName: string): OutboxHandler }[];
 }
 
 interface Placed extends TypeHandler {
@@ -64,21 +71,6 @@ function handlerOf(all: Placed[], otherTypes: OutboxHandler): OutboxHandler {
   return withTypeHandlers(Object.defineProperty(handler, 'name', { value: otherTypes.name }), types);
 }
 
-/** A limit of a name also holds where its handlers run meanwhile. */
-function followingLimits(
-  limits: Record<string, number> | undefined,
-  placed: Map<string, Placed[]>,
-  choose: (own: number | undefined, ofName: number) => number,
-): Record<string, number> {
-  const given = new Map(Object.entries(limits ?? {}));
-  const result = new Map(given);
-  for (const [destination, all] of placed) {
-    for (const ofName of all.flatMap(({ item }) => given.get(item.name) ?? []))
-      result.set(destination, choose(result.get(destination), ofName));
-  }
-  return Object.fromEntries(result);
-}
-
 /** @internal Returns `options` with the handlers of `items`. Without `placements`, each runs under its name. */
 export function withPlacedHandlers(
   session: Session | undefined,
@@ -87,7 +79,7 @@ export function withPlacedHandlers(
   placements: readonly Placement[] = [],
 ): RelayOptions {
   const given = new Map(Object.entries(options.handlers ?? {}));
-  const timeouts = new Map(Object.entries(options.timeoutsMs ?? {}));
+  const limited: LimitedHandler[] = [];
   const placed = new Map<string, Placed[]>();
   for (const [index, item] of items.entries()) {
     const { name } = item;
@@ -96,12 +88,14 @@ export function withPlacedHandlers(
     if (item.role === 'route' || typeof handler !== 'function') continue;
     const versions = new Map<string, TypeHandler>();
     for (const method of item.methods ?? []) {
-      const timeoutMs = method.timeoutMs ?? timeouts.get(name);
+      const timeoutMs = method.limits.timeoutMs ?? timeoutOf(options, name);
       versions.set(method.major, { name, handler: method.createHandler(placement?.firstName ?? name), timeoutMs });
     }
-    const one = { item, name, handler, versions, timeoutMs: timeouts.get(name), move: placement?.move ?? null };
-    for (const destination of destinationsOf(item, placement))
-      placed.set(destination, [...(placed.get(destination) ?? []), one]);
+    const one = { item, name, handler, versions, timeoutMs: timeoutOf(options, name), move: placement?.move ?? null };
+    const runsAt = destinationsOf(item, placement);
+    for (const { limits } of item.methods ?? [{ limits: {} }])
+      limited.push({ name, place: item.place, runsAt, ...limits });
+    for (const destination of runsAt) placed.set(destination, [...(placed.get(destination) ?? []), one]);
   }
   const handlers = new Map(given);
   for (const [destination, all] of placed) {
@@ -109,11 +103,6 @@ export function withPlacedHandlers(
     const otherTypes = given.get(destination) ?? withoutMethod(session, destination);
     handlers.set(destination, handlerOf(all, otherTypes));
   }
-  const result = { ...options, handlers: Object.fromEntries(handlers) };
-  if (placements.length === 0) return result;
-  return {
-    ...result,
-    timeoutsMs: followingLimits(options.timeoutsMs, placed, (own, ofName) => own ?? ofName),
-    maxInFlight: followingLimits(options.maxInFlight, placed, (own, ofName) => Math.min(own ?? ofName, ofName)),
-  };
+  for (const name of given.keys()) if (!limited.some((each) => each.name === name)) limited.push({ name });
+  return Object.assign({ ...options, handlers: Object.fromEntries(handlers) }, { [PLACED]: limited });
 }

@@ -217,7 +217,14 @@ export class Outbox {
       options.busDestination ?? this.#options.busDestination ?? 'bus',
     );
     const recorder = (this.recorder = bus.inTest ? Recorder.start(bus.session) : undefined);
-    this.#record = recorder && ((values, row) => recorder.add(location, recordOf(membersOf(values), row)));
+    const { session } = bus;
+    const record = (values: Values, row: Row): void => {
+      const members = membersOf(values);
+      recorder?.add(location, recordOf(members, row));
+      const fields = { message_id: row.id as string, type: members.message_type as string };
+      session.log({ level: 'info', name: 'outbox.enqueued', message: 'a message was enqueued', fields });
+    };
+    this.#record = recorder || session.logsInfo ? record : undefined;
     return this;
   }
 

@@ -1,7 +1,7 @@
-// The time limits of a relay's handlers.
+// The settings that a relay's handlers have of their own. The library's relay/limits.c has the rules.
 import { majorOf } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { checkMilliseconds } from '../foundation/options.js';
+import { type OptionNames, checkMilliseconds, refuseUnknownOptions } from '../foundation/options.js';
 import type { Session } from '../session/session.js';
 import type { OutboxEnvelope, OutboxHandler, RelayOptions } from './relay.js';
 import { takes } from './routes.js';
@@ -12,10 +12,49 @@ const LEASE_MARGIN_MS = 5000;
 /** After a crash, messages wait for their lease to end. A longer one must be asked for. */
 const INHERITED_LEASE_MAX_MS = 15 * 60_000;
 
+/** A message that waits for this limit uses no attempt, and keeps its order. */
+export interface RateLimit {
+  /** The most messages that start in any period, counting all replicas. Retries count too. */
+  max: number;
+  /** The length of the period. */
+  periodMs: number;
+  /** Each tenant has this rate for itself. Default: false, so tenants take turns. */
+  perTenant?: boolean;
+}
+
+/** Each defaults to the relay's setting. All but `timeoutMs` belong to the handler's name, so give them once. */
+export interface HandlerLimits {
+  /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
+  timeoutMs?: number;
+  /** Attempts before a message becomes a dead letter. */
+  maxAttempts?: number;
+  /** How long a message is retried before it becomes a dead letter, in place of `maxAttempts`. */
+  retryForMs?: number;
+  /** The longest first pause after a failure; it doubles with each attempt. */
+  initialBackoffMs?: number;
+  /** The longest pause between two attempts. */
+  maxBackoffMs?: number;
+  /** The most calls at once, counting all replicas. 1 makes the name serial. */
+  concurrency?: number;
+  /** The most messages in a period, counting all replicas. */
+  rateLimit?: RateLimit;
+}
+
+/** @internal */
+export interface LimitedHandler extends HandlerLimits {
+  name: string;
+  place?: string;
+  /** Its destinations, which differ from its name during a move. */
+  runsAt?: string[];
+}
+
+/** @internal A member of a relay's options: its LimitedHandlers. Without it, each of `handlers` is one. */
+export const PLACED = Symbol('placed');
+
 /** @internal */
 export interface TypeHandler {
   handler: OutboxHandler;
-  /** Default: its destination's. */
+  /** Default: the relay's. */
   timeoutMs: number | undefined;
   /** The name that the code gives it. */
   name: string;
@@ -49,38 +88,61 @@ function inheritedLimit({ handlerTimeoutMs }: Session, { leaseMs }: RelayOptions
   );
 }
 
-/** @internal The lease covers the `longest`. */
-export function relayLimits(session: Session, options: RelayOptions): { limits: Map<string, number>; longest: number } {
-  const destinations = Object.keys(options.handlers ?? {});
-  if (typeof (options.timeoutsMs ?? {}) !== 'object') throw invalidArgument('timeoutsMs maps destinations to limits');
-  const limits = new Map(Object.entries(options.timeoutsMs ?? {}));
-  for (const [destination, limit] of limits) {
-    if (!destinations.includes(destination))
-      throw invalidArgument(`timeoutsMs names '${destination}', which has no handler`);
-    if (checkMilliseconds('timeoutMs', limit) === 0)
-      throw invalidArgument(`the handler of '${destination}' needs a time limit, because its lease has one`);
-  }
-  const common = checkMilliseconds('timeoutMs', Number(options.timeoutMs ?? 0));
-  for (const destination of destinations)
-    if (!limits.has(destination)) limits.set(destination, common || inheritedLimit(session, options));
-  const ofTypes = Object.values(options.handlers ?? {}).flatMap((handler) =>
-    [...(typeHandlers.get(handler)?.values() ?? [])]
-      .flatMap((each) => [each, ...(each.versions?.values() ?? [])])
-      .map(({ timeoutMs }) => timeoutMs ?? 0),
-  );
-  const longest = Math.max(...limits.values(), ...ofTypes, options.busDestination ? common || TIMEOUT_MS : 1);
-  return { limits, longest };
+/** @internal */
+export const LIMITS: OptionNames<HandlerLimits> = {
+  timeoutMs: true,
+  maxAttempts: true,
+  retryForMs: true,
+  initialBackoffMs: true,
+  maxBackoffMs: true,
+  concurrency: true,
+  rateLimit: true,
+};
+
+/** @internal The limits among a decorator's options. */
+export function limitsIn(options: HandlerLimits): HandlerLimits {
+  return Object.fromEntries(Object.entries(options).filter(([name, value]) => name in LIMITS && value !== undefined));
 }
 
-/** @internal `maxInFlight` as the library reads it: each destination, followed by its limit. */
-export function inFlightArguments(options: RelayOptions): (string | number)[] {
-  if (typeof (options.maxInFlight ?? {}) !== 'object') throw invalidArgument('maxInFlight maps destinations to limits');
-  const limits = Object.entries(options.maxInFlight ?? {});
-  for (const [destination, limit] of limits) {
-    if (!Object.hasOwn(options.handlers ?? {}, destination) && destination !== options.busDestination)
-      throw invalidArgument(`maxInFlight names '${destination}', which has no handler`);
-    if (!Number.isInteger(limit) || limit < 1)
-      throw invalidArgument(`maxInFlight of '${destination}' must be a whole number of 1 or more`);
+/** @internal The time limit that the options give all handlers of a name. */
+export function timeoutOf({ limits, timeoutsMs }: RelayOptions, name: string): number | undefined {
+  const of = <T>(all: Record<string, T> = {}) => (Object.hasOwn(all, name) ? all[name] : undefined);
+  return of(limits)?.timeoutMs ?? of(timeoutsMs);
+}
+
+/** @internal What the library needs to check and apply the limits. `timeoutMs` is for the handlers that have none. */
+export function limitArguments(session: Session, options: RelayOptions): { limits: object[]; timeoutMs: number } {
+  for (const option of ['limits', 'timeoutsMs', 'maxInFlight'] as const) {
+    if (typeof (options[option] ?? {}) !== 'object') throw invalidArgument(`${option} maps destinations to limits`);
+    for (const name of Object.keys(options[option] ?? {}))
+      if (!Object.hasOwn(options.handlers ?? {}, name) && name !== options.busDestination)
+        throw invalidArgument(`${option} names '${name}', which has no handler`);
   }
-  return limits.flat();
+  for (const [name, limit] of Object.entries(options.maxInFlight ?? {}))
+    if (!Number.isInteger(limit) || limit < 1)
+      throw invalidArgument(`maxInFlight of '${name}' must be a whole number of 1 or more`);
+  const { [PLACED]: placed = Object.keys(options.handlers ?? {}).map((name): LimitedHandler => ({ name })) } =
+    options as { [PLACED]?: LimitedHandler[] };
+  const named = Object.entries(options.limits ?? {}).map(([name, own]): LimitedHandler => {
+    refuseUnknownOptions(`limits of '${name}'`, own, LIMITS);
+    return { name, ...own };
+  });
+  const all = [...placed, ...named].map(({ name, rateLimit, timeoutMs, ...rest }) => {
+    if (rateLimit !== undefined)
+      refuseUnknownOptions(`the rateLimit of '${name}'`, rateLimit, { max: true, periodMs: true, perTenant: true });
+    return { ...rest, name, rateLimit, timeoutMs: timeoutMs ?? timeoutOf(options, name) };
+  });
+  const inherits = all.some(({ name, timeoutMs }) => timeoutMs === undefined && name !== options.busDestination);
+  const common = checkMilliseconds('timeoutMs', Number(options.timeoutMs ?? 0));
+  // A lease need not cover a limit that no handler uses.
+  const unused = Math.max(1, Math.min(common || TIMEOUT_MS, Number(options.leaseMs ?? Infinity) - LEASE_MARGIN_MS - 1));
+  const timeoutMs = inherits ? common || inheritedLimit(session, options) : unused;
+  const { retryDelayMs } = session.test;
+  const inTest = retryDelayMs === undefined ? {} : { initialBackoffMs: undefined, maxBackoffMs: undefined };
+  // As text, because JSON would turn NaN and Infinity into null, which means the default.
+  const json = JSON.stringify(
+    all.map((each) => ({ ...each, ...inTest })),
+    (_, value: unknown) => (typeof value === 'number' || typeof value === 'bigint' ? String(value) : value),
+  );
+  return { limits: JSON.parse(json) as object[], timeoutMs };
 }

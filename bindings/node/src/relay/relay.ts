@@ -11,7 +11,7 @@ import { RunningWorker, type Worker } from '../session/worker.js';
 import { declareHandlers } from './declaration.js';
 import type { OutboxLane } from './outbox-records.js';
 import { noteOutbox } from './outboxes.js';
-import { inFlightArguments, relayLimits, typeHandlerOf } from './relay-limits.js';
+import { type HandlerLimits, limitArguments, timeoutOf, typeHandlerOf } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
 import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import { refuseSharedConsumers } from './shared-consumers.js';
@@ -93,7 +93,9 @@ export interface RelayOptions extends OutboxLocation {
    * 8.
    */
   maxLanesPerTenant?: number;
-  /** The most handler calls at once for single destinations, counting the relays of all processes. Default: no limit. */
+  /** The retries, time limit, concurrency and rate of single destinations. A decorator takes the same. */
+  limits?: Record<string, HandlerLimits>;
+  /** Another way to give `concurrency` to single destinations. */
   maxInFlight?: Record<string, number>;
   /** The most messages of one aggregate that a worker takes with one lease. Default: 16. */
   messagesPerLease?: number;
@@ -105,9 +107,9 @@ export interface RelayOptions extends OutboxLocation {
    * acknowledges the message's retry without calling the handler, for 15 minutes. A resend always calls the handler.
    */
   timeoutMs?: number;
-  /** The time limits of single destinations, in place of `timeoutMs`. */
+  /** Another way to give `timeoutMs` to single destinations. */
   timeoutsMs?: Record<string, number>;
-  /** Must exceed the longest time limit by more than 5,000. Default: that limit plus 20,000. */
+  /** Must exceed the longest time limit by more than 5,000. Default: each name's longest limit plus 20,000. */
   leaseMs?: number;
   /** The longest first pause after a failure; it doubles with each attempt. Default: 1,000. */
   initialBackoffMs?: number;
@@ -146,6 +148,7 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
   workers: true,
   maxLanes: true,
   maxLanesPerTenant: true,
+  limits: true,
   maxInFlight: true,
   messagesPerLease: true,
   timeoutMs: true,
@@ -207,7 +210,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       const message = 'busDestination needs the event log: remove eventLog: false';
       throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
     }
-    const { limits, longest } = relayLimits(session, options);
+    const { limits, timeoutMs } = limitArguments(session, options);
     const { retryDelayMs } = session.test;
     const flat = {
       ...options,
@@ -215,9 +218,10 @@ export class RunningRelay extends RunningWorker implements Relay {
       url: outboxUrl(session, options),
       handlers: undefined,
       destinations: [...handlers.keys()],
-      timeoutMs: longest,
+      timeoutMs,
+      limits,
       timeoutsMs: undefined,
-      maxInFlight: inFlightArguments(options),
+      maxInFlight: Object.entries(options.maxInFlight ?? {}).flat(),
       restart: options.restart ?? false,
       retention: retentionArgument(options.retention),
       erasures: session.erasures(),
@@ -239,7 +243,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       return {
         handler: ofType?.handler ?? handler,
         value: envelope,
-        timeoutMs: ofType?.timeoutMs ?? limits.get(envelope.destination),
+        timeoutMs: (ofType ? ofType.timeoutMs : timeoutOf(options, envelope.destination)) ?? timeoutMs,
         attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
         outboxKey,

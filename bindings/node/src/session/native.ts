@@ -146,7 +146,7 @@ const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'once', 'unsafeNoFs
 
 /** The arguments of a job, with the JSON types that the library demands. */
 export function toJobJson(given: object): string {
-  const { retention, erasures, ...options } = given as { retention?: unknown; erasures?: unknown };
+  const { retention, erasures, limits, ...options } = given as Record<string, unknown>;
   const flat = toArguments(options).map((text) => text.replace(/\p{Surrogate}/gu, '\uFFFD'));
   const values = Object.create(null) as Record<string, string | boolean | string[]>;
   for (let at = 0; at < flat.length; at += 2) {
@@ -154,7 +154,7 @@ export function toJobJson(given: object): string {
     if (JOB_LISTS.includes(name)) ((values[name] ??= []) as string[]).push(text);
     else values[name] ??= JOB_FLAGS.includes(name) ? text === 'true' : text;
   }
-  return JSON.stringify({ ...values, retention, erasures });
+  return JSON.stringify({ ...values, retention, erasures, limits });
 }
 
 function loadError(cause: unknown): TrilhaError {

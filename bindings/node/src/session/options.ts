@@ -107,7 +107,7 @@ export interface BusOptions {
   user?: string;
   /** Receives the log records. Default: standard error, and Nest's logger in EventBusModule. */
   logger?: (diagnostic: Diagnostic) => void;
-  /** The lowest level that is logged; 'info' adds a record for each publish and delivery. Default: 'warn'. */
+  /** The lowest level that is logged; 'info' adds a record for each publish, enqueue and delivery. Default: 'warn'. */
   logLevel?: LogLevel;
   /** Kafka between services. Default: the same as JSON in the variable TRILHA_KAFKA, or none. */
   kafka?: KafkaSettings;

@@ -413,6 +413,10 @@ export class Session implements Acknowledger {
     return await this.#jobs.run(name, options, onPart);
   }
 
+  get logsInfo(): boolean {
+    return this.#logLevel <= LOG_LEVELS.indexOf('info');
+  }
+
   log(written: Diagnostic): void {
     if (LOG_LEVELS.indexOf(written.level) < this.#logLevel) return;
     const { error, schema } = written.fields;
@@ -580,6 +584,16 @@ export class Session implements Acknowledger {
   noteOutcome(subject: Subject, failure: HandlerFailure | undefined): void {
     const { colonia, tipos } = subject;
     this.recentFailures.note(subject, failure);
+    if (subject.outboxKey !== undefined && failure === undefined && this.logsInfo) {
+      const { message_type, attempt } = subject.value as { message_type: string; attempt: number };
+      const fields = {
+        destination: colonia,
+        message_id: subject.eventId,
+        type: message_type,
+        attempt: String(attempt),
+      };
+      this.log({ level: 'info', name: 'outbox.delivered', message: 'a message was delivered', fields });
+    }
     for (const tipo of tipos ?? []) this.eventCounts.countAttempt(colonia, tipo, failure ? 'failure' : 'success');
   }
 

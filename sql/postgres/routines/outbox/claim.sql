@@ -11,8 +11,8 @@
 --            outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`,
 --            and more_due. A tenant that cannot be served has one only if p_tenants names it.
---   skipped  At most one. `taken` counts the tenants that cannot be served: they are paused or throttled, or their
---            first lane waits.
+--   skipped  At most one. `taken` counts the tenants that cannot be served: they are paused or throttled, have
+--            used up their rate, or their first lane waits.
 --   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect.
 --            It has no columns.
 --   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
@@ -30,11 +30,11 @@
 -- nothing, and throttled ones are left to outbox_claim_granted. p_known_only visits only p_tenants, which costs nothing
 -- for the tenants that cannot be served.
 -- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see
--- outbox_claim_gate.
+-- outbox_claim_gate. p_limits: see outbox_limits_room; NULL without a rate, and without a limit that spans a rename.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint,
     p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint,
     p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_share bigint, p_share_tenants text[],
-    p_shares bigint[], p_known_only boolean DEFAULT false)
+    p_shares bigint[], p_known_only boolean, p_limits jsonb)
     RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
         head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
         failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -96,6 +96,7 @@ BEGIN
         allowed := {{p}}outbox_claim_gate(p_destination, p_started);
         left_over := least(left_over, allowed);
     END IF;
+    IF p_limits IS NOT NULL THEN left_over := least(left_over, {{p}}outbox_limits_room(p_limits, false)); END IF;
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
@@ -187,6 +188,10 @@ BEGIN
             END IF;
         END IF;
         share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_limits -> 'per_tenant' = 'true' THEN
+            share := least(share, {{p}}outbox_rate_room(p_limits, t, false, begun));
+            skipped := skipped + (share = 0)::int;
+        END IF;
         IF p_quota IS NOT NULL THEN
             SELECT count(*), min(l.due_at)
             INTO in_flight, oldest_lease
@@ -249,6 +254,7 @@ BEGIN
                     NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
                     NULL::timestamptz;
             probe_end := lease_end;
+            IF p_limits ? 'rate' THEN PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, t, false, taken); END IF;
         END IF;
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as
@@ -305,6 +311,23 @@ BEGIN
 END
 $$;
 
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_share bigint, p_share_tenants text[],
+    p_shares bigint[], p_known_only boolean DEFAULT false)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_after, p_limit, p_tenants, p_since, p_leased_since, p_share, p_share_tenants, p_shares,
+        p_known_only, NULL)
+$$;
+
 -- How many lanes a claim may take from a destination that is paused or has a probe time: 0, 1 for a probe, or NULL for
 -- no limit. For a probe it locks the breaker's row. A worker that started after the last probe may probe at once,
 -- because its settings may have been corrected. The caller has set the search path.
@@ -340,7 +363,7 @@ $$;
 -- Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint,
     p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_grants jsonb,
-    p_probe_ms bigint)
+    p_probe_ms bigint, p_limits jsonb)
     RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
         head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
         failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -365,6 +388,7 @@ DECLARE
     breakers_at tid[]; -- of their locked breakers
     breaker_at tid;
 BEGIN
+    IF p_limits IS NOT NULL THEN left_over := least(left_over, {{p}}outbox_limits_room(p_limits, true)); END IF;
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
@@ -423,6 +447,9 @@ BEGIN
                         AND l.tenant_id = g.tenant
                         AND l.state = 'L'
                         AND l.due_at > begun));
+        IF p_limits -> 'per_tenant' = 'true' THEN
+            share := least(share, {{p}}outbox_rate_room(p_limits, g.tenant, false, begun));
+        END IF;
         CONTINUE WHEN share <= 0;
         untried := share - (g.probe AND share > 1)::int;
         rows_at := '{}';
@@ -510,6 +537,9 @@ BEGIN
                 l.expired_leases::bigint, l.error_code, true, NULL::timestamptz, NULL::timestamptz, NULL::bigint,
                 NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
                 NULL::timestamptz;
+        IF p_limits ? 'rate' THEN
+            PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, g.tenant, true, cardinality(rows_at));
+        END IF;
         left_over := left_over - cardinality(rows_at);
     END LOOP;
     IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
@@ -535,6 +565,21 @@ BEGIN
     any_throttled := true;
     RETURN NEXT;
 END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint,
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_grants jsonb,
+    p_probe_ms bigint)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_grants, p_probe_ms, NULL)
 $$;
 
 -- Allows no other probe of a held destination until this one is settled or its lease ends. The caller has locked the

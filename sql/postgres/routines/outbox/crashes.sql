@@ -5,7 +5,8 @@
 -- for the next crash. The other parameters and the result are those of outbox_claim.
 -- Locks: that lane, unless it is locked. Index: outbox_lane_crashed.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint,
-    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint)
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint,
+    p_limits jsonb)
     RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
         head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
         failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -23,6 +24,7 @@ DECLARE
     tenant text COLLATE "C";
     s record;
 BEGIN
+    IF p_limits IS NOT NULL THEN room := least(room, {{p}}outbox_limits_room(p_limits, false)); END IF;
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         room := least(room, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
@@ -52,6 +54,9 @@ BEGIN
                     AND l.tenant_id = tenant
                     AND l.state = 'L'
                     AND l.due_at > begun));
+    IF p_limits -> 'per_tenant' = 'true' THEN
+        room := least(room, {{p}}outbox_rate_room(p_limits, tenant, false, begun));
+    END IF;
     IF row_at IS NOT NULL AND NOT s.tenant_paused AND (room > 0) IS NOT FALSE THEN
         RETURN QUERY
             UPDATE {{p}}outbox_lane l
@@ -63,6 +68,7 @@ BEGIN
                 NULL::bigint, NULL::boolean, NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean,
                 NULL::timestamptz;
         IF allowed = 1 THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+        IF p_limits ? 'rate' THEN PERFORM {{p}}outbox_rate_charge(p_destination, p_limits, tenant, false, 1); END IF;
         kind := 'tenant';
         tenant_id := tenant;
         taken := 1;
@@ -83,6 +89,20 @@ BEGIN
     server_started_at := pg_postmaster_start_time();
     RETURN NEXT;
 END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint,
+    p_lease_ms bigint, p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint)
+    RETURNS TABLE (kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text,
+        head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz, place tid,
+        failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean, next_after text, gate text,
+        destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT *
+    FROM {{p}}outbox_claim_suspect(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started,
+        p_max_in_flight, p_aggregate, NULL)
 $$;
 
 -- Counts a crash against each of these leased lanes, ends their leases, and returns the new addresses of their rows.

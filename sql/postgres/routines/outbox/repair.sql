@@ -294,6 +294,7 @@ BEGIN
             DELETE FROM {{p}}outbox_tenant_pause;
             DELETE FROM {{p}}outbox_tenant_breaker;
             DELETE FROM {{p}}outbox_breaker_hold;
+            DELETE FROM {{p}}outbox_rate;
             -- The new version keeps a worker from writing back what it read earlier.
             UPDATE {{p}}outbox_breaker b
             SET version = b.version + 1, failing_since = NULL, failures = 0, lanes = 0, opened_at = NULL, probes = 0,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cli/doctor/status.h"
+#include "view/limits.h"
 #include "view/object.h"
 
 enum { NAME_SIZE = 64, BACKLOG = 0, HEAD_AGE, READY, LEASED, WAITING, HELD, DEAD, GAUGES };
@@ -18,6 +19,8 @@ typedef struct survey {
   trilha_buffer rows; /* of destination */
   size_t first;       /* of the outbox that is being read */
   const char *source;
+  const trilha_cli_overview *overview;
+  trilha_buffer limits; /* a line for each destination that has its own */
 } survey;
 
 static destination *rows_of(const survey *s, size_t *ret_count) {
@@ -52,6 +55,23 @@ static trilha_status on_route(void *user, trilha_text pattern, trilha_text name)
   return TRILHA_OK;
 }
 
+static void view_limits(trilha_buffer *out, const char *source, const trilha_destination_limits *row) {
+  trilha_json_put_string(out, "source", source);
+  trilha_view_limits(out, row);
+}
+
+static trilha_status on_limits(void *user, const trilha_destination_limits *row) {
+  survey *s = user;
+  if (s->overview->json != NULL) {
+    TRILHA_JSON_PUT_OBJECT(s->overview->json, view_limits, s->source, row);
+    return TRILHA_OK;
+  }
+  trilha_buffer_add_format(&s->limits, "%s/", s->source);
+  trilha_view_limits_line(&s->limits, row, s->overview->cli->portuguese);
+  trilha_buffer_add_char(&s->limits, '\n');
+  return s->limits.failed;
+}
+
 /* A destination stays in the outbox after its last route and message. */
 static void drop_unused(survey *s) {
   size_t count = 0, kept = s->first;
@@ -72,6 +92,7 @@ static void read_outbox(void *user, const trilha_doctor_outbox *where) {
   if (trilha_outbox_open(&options, &outbox, &error) != TRILHA_OK) return;
   if (trilha_outbox_gauges(outbox, on_gauge, s, &error) != TRILHA_OK) s->rows.size = s->first * sizeof(destination);
   if (trilha_outbox_routes(outbox, on_route, s, NULL) == TRILHA_OK) drop_unused(s);
+  (void)!trilha_inspect_limits(outbox, on_limits, s, NULL);
   trilha_outbox_close(outbox);
 }
 
@@ -107,19 +128,23 @@ static void print_destinations(trilha_cli *cli, const destination *rows, size_t 
 }
 
 void trilha_cli_overview_outboxes(const trilha_cli_overview *o) {
-  survey s = {.first = 0};
+  survey s = {.overview = o};
   size_t count = 0;
   trilha_buffer_init(&s.rows, 0);
+  if (o->json != NULL) trilha_json_open_array(o->json, "limits");
   trilha_doctor_each_outbox(o->options, read_outbox, &s);
+  if (o->json != NULL) trilha_json_close_array(o->json);
   destination *rows = rows_of(&s, &count);
   *o->is_used |= count > 0;
   if (count > 0) qsort(rows, count, sizeof *rows, worst_first);
   if (o->json == NULL) {
     print_destinations(o->cli, rows, count);
+    trilha_cli_puts(&o->cli->out, trilha_buffer_text(&s.limits).data);
   } else {
     trilha_json_open_array(o->json, "destinations");
     for (size_t i = 0; i < count; i++) TRILHA_JSON_PUT_OBJECT(o->json, view_destination, &rows[i]);
     trilha_json_close_array(o->json);
   }
   trilha_buffer_done(&s.rows);
+  trilha_buffer_done(&s.limits);
 }

@@ -6,6 +6,7 @@
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/notice.h"
+#include "view/limits.h"
 #include "view/outbox.h"
 #include "view/quota_holders.h"
 
@@ -16,6 +17,14 @@ static void tell_quotas(trilha_cli *cli, const trilha_quota_holders *all) {
     trilha_cli_hint(cli, SAY_AT_QUOTA, (int)q->tenant_id.size, q->tenant_id.data, (int)q->destination.size,
                     q->destination.data, (long long)q->leases, (long long)q->quota);
   }
+}
+
+static trilha_status tell_limits(void *user, const trilha_destination_limits *row) {
+  trilha_cli *cli = user;
+  TRILHA_BUFFER_SCOPED line = {0};
+  trilha_view_limits_line(&line, row, cli->portuguese);
+  trilha_cli_hint(cli, "%s", "%s", trilha_buffer_text(&line).data);
+  return line.failed;
 }
 
 typedef struct standing_rows {
@@ -51,6 +60,7 @@ static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, tril
   trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
   if (status == TRILHA_OK && !cli->json) {
     tell_quotas(cli, &all.quotas);
+    (void)!trilha_inspect_limits(outbox, tell_limits, cli, NULL);
     trilha_cli_hint_backfills(cli, outbox);
     trilha_cli_hint_delayed(cli, outbox);
     trilha_cli_hint_refusals(cli, outbox);

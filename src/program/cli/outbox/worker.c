@@ -227,7 +227,7 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
              "PostgreSQL polls once a second. NOTIFY trilha_outbox, 'SCHEMA' after a commit wakes it, unless it is "
              "behind a transaction-mode pooler.\n"
              "Flags override the configuration. Without a transport flag, the destination runs as trilha.yaml declares it. With "
-             "one, it keeps the declared max_in_flight and service. With the declared URL, --webhook also keeps the "
+             "one, it keeps the declared limits and service. With the declared URL, --webhook also keeps the "
              "webhook's settings, except structured, id_per_revision and the proxy.\n"
              "A webhook's Retry-After holds that tenant for the time that it names. Other failures are retried, and "
              "redirects are not followed.",

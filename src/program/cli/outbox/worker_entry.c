@@ -76,6 +76,11 @@ static int take_numbers(trilha_cli_worker_entry *entry, trilha_cli *cli, const t
     if (number > numbers[i].max) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].max);
     if (trilha_cli_has(args, numbers[i].name)) *numbers[i].value = number * numbers[i].scale;
   }
+  trilha_config_destination *d = &entry->destination;
+  if (trilha_cli_has(args, "timeout")) d->timeout_ms = 0;
+  if (trilha_cli_has(args, "attempts")) d->max_attempts = d->retry_for_ms = 0;
+  if (trilha_cli_has(args, "backoff")) d->initial_backoff_ms = d->max_backoff_ms = 0;
+  if (trilha_cli_has(args, "max-in-flight")) d->concurrency = 0;
   s->counts_attempts |= trilha_cli_has(args, "attempts") || trilha_cli_has(args, "backoff");
   return TRILHA_EXIT_OK;
 }

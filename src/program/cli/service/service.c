@@ -95,7 +95,10 @@ static void note_time_limits(trilha_service *service, const trilha_plan *plan) {
   for (size_t i = 0; i < plan->count; i++) {
     const trilha_planned_part *planned = plan->parts[i];
     int64_t ms = 0;
-    if (planned->kind == &trilha_part_kind_worker) ms = planned->part.spec.source->timeout_ms;
+    if (planned->kind == &trilha_part_kind_worker) {
+      ms = ((const trilha_config_destination *)planned->part.spec.item)->timeout_ms;
+      if (ms == 0) ms = planned->part.spec.source->timeout_ms;
+    }
     if (planned->kind == &trilha_part_kind_consumer)
       ms = ((const trilha_config_consumer *)planned->part.spec.item)->timeout_ms;
     if (ms > service->longest_call_ms) service->longest_call_ms = ms;

@@ -11,6 +11,7 @@
 #include "cli/service/handlers.h"
 #include "cli/service/plan.h"
 #include "cli/service/transport.h"
+#include "relay/limits.h"
 #include "relay/relay.h"
 #include "sources/source_check.h"
 #include "trilha/breaker.h"
@@ -77,11 +78,44 @@ static trilha_status check_count(const trilha_part *part, trilha_error *error) {
                           TRILHA_OUTBOX_DESTINATIONS_MAX);
 }
 
+static trilha_status set_limits(const trilha_part *part, trilha_relay *relay, const trilha_relay_options *options,
+                                const trilha_text *names, trilha_error *error) {
+  const trilha_config_destination *d = part->spec.item;
+  const trilha_limited_handler handler = {
+      .name = trilha_text_of(d->name),
+      .runs_at = names,
+      .runs_at_count = options->transport_count,
+      .limits = {d->timeout_ms, d->max_attempts, d->retry_for_ms, d->initial_backoff_ms, d->max_backoff_ms,
+                 d->concurrency, trilha_node_number(d->rate_limit, "max"),
+                 trilha_node_number(d->rate_limit, "period_ms"), trilha_node_flag(d->rate_limit, "per_tenant")}};
+  const trilha_relay_limits limits = {&handler, 1, .inbox_retention_ms = options->inbox_retention_ms,
+                                      .restore_window_ms = options->restore_window_ms};
+  return trilha_relay_set_limits(relay, &limits, error);
+}
+
+static trilha_status never_sent(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  return trilha_error_set(error, TRILHA_INTERNAL, "NEVER_SENT", "a relay that is only checked sends nothing");
+}
+
+/* So that a mistake stops the start or the reload, and not only this worker. */
+static trilha_status check_limits(const trilha_part *part, trilha_error *error) {
+  const trilha_config_destination *d = part->spec.item;
+  const trilha_transport transport = {trilha_text_of(d->name), never_sent, .guarantee = TRILHA_GUARANTEE_DURABLE,
+                                      .max_in_flight = (unsigned)d->max_in_flight};
+  trilha_relay_options options = {.transports = &transport, .transport_count = 1};
+  trilha_relay *relay = NULL;
+  trilha_source_relay(part->spec.source, &options);
+  trilha_status status = trilha_relay_new(&options, &relay, error);
+  if (status == TRILHA_OK) status = set_limits(part, relay, &options, &transport.destination, error);
+  trilha_relay_free(relay);
+  return status;
+}
+
 static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
   worker *w = part->state = calloc(1, sizeof *w);
   if (w == NULL) return trilha_error_no_memory(error);
-  trilha_status status = trilha_source_check_delivery(part->spec.source, error);
+  trilha_status status = check_limits(part, error);
   if (status == TRILHA_OK) status = trilha_source_check_retention(part->spec.source, error);
   if (status != TRILHA_OK) return in_source(part, "reading", status, error);
   if (part->foreground == NULL) status = check_count(part, error);
@@ -250,7 +284,8 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
-  if (w->serves.build.size > 0)
+  status = set_limits(part, relay, &options, w->serves.names, error);
+  if (status == TRILHA_OK && w->serves.build.size > 0)
     status = trilha_relay_set_build(relay, w->serves.build, (trilha_relay_replacer){replace_relay, part}, error);
   if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */

@@ -106,6 +106,13 @@ static void add_limit(trilha_pg_parameters *p, int64_t limit) {
     trilha_pg_add_i64(p, limit);
 }
 
+static void add_limits(trilha_pg_parameters *p, const trilha_claim *claim) {
+  if (claim->limits.json.data == NULL)
+    trilha_pg_add_null(p, TRILHA_PG_JSONB);
+  else
+    trilha_pg_add_jsonb(p, claim->limits.json);
+}
+
 static void add_round(trilha_pg_parameters *p, const trilha_claim *claim) {
   trilha_pg_add_text(p, claim->after);
   trilha_pg_add_i64(p, claim->lanes);
@@ -133,10 +140,12 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   add_limit(&p, claim->max_in_flight);
   if (claim->suspect != 0) {
     trilha_pg_add_i64(&p, claim->suspect);
+    add_limits(&p, claim);
     return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_suspect, &p, ret_result, err);
   }
   if (claim->grant_count == 0) {
     add_round(&p, claim);
+    add_limits(&p, claim);
     return trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_claim, &p, ret_result, err);
   }
   TRILHA_BUFFER_SCOPED json;
@@ -146,6 +155,7 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   if (status != TRILHA_OK) return status;
   trilha_pg_add_jsonb(&p, trilha_buffer_text(&json));
   trilha_pg_add_i64(&p, claim->probe_ms);
+  add_limits(&p, claim);
   return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_throttled, &p, ret_result, err);
 }
 

@@ -10,9 +10,11 @@ typedef struct claiming {
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
   bool paused;                /* by an operator, a restore or crashes */
+  bool is_full;               /* its limits allow no lane */
   bool any_state;             /* some tenant has a breaker or is paused */
   bool has_breaker;           /* the tenant whose turn it is */
-  bool is_waiting, is_barred; /* that tenant's first lane is in a backoff or a hold; it is paused or throttled */
+  bool is_waiting, is_barred; /* that tenant's first lane is in a backoff or a hold; it is paused, throttled or
+                                 has used up its rate */
   trilha_arena *arena;
   trilha_lane_lease *leases;
   size_t count;
@@ -49,13 +51,50 @@ static int64_t least(int64_t a, int64_t b) {
   return a < b ? a : b;
 }
 
-/* Lowers *share to what the claim's room, the quota, a pause and a throttle leave the tenant. */
+/* Lowers *room to the value of a query that takes the claim's limits. The tenant '' stands for all. */
+static trilha_status obey(claiming *k, const char *query, trilha_text tenant, int64_t *room, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *s = NULL;
+  int64_t allowed = 0;
+  bool row = false;
+  trilha_status status = prepare(k, query, tenant, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(s, 4, k->claim->limits.json);
+  if (sqlite3_bind_parameter_count(s) > 4) sqlite3_bind_int(s, 5, tenant.size == 0 && k->claim->grant_count > 0);
+  status = trilha_sqlite_value(k->c, s, &allowed, &row, err);
+  *room = least(*room, allowed);
+  return status;
+}
+
+/* As outbox_limits_room on PostgreSQL. */
+static trilha_status obey_limits(claiming *k, int64_t *room, trilha_error *err) {
+  const trilha_claim_limits *limits = &k->claim->limits;
+  trilha_status status = TRILHA_OK;
+  if (limits->spans_leases) status = obey(k, trilha_sql_sqlite_outbox_shared_room, TRILHA_TEXT(""), room, err);
+  if (status == TRILHA_OK && limits->has_rate && !limits->per_tenant)
+    status = obey(k, trilha_sql_sqlite_outbox_rate_room, TRILHA_TEXT(""), room, err);
+  return status;
+}
+
+static trilha_status charge_rate(claiming *k, trilha_text tenant, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *forget = NULL, *charge = NULL;
+  if (!k->claim->limits.per_tenant) tenant = TRILHA_TEXT("");
+  trilha_status status = prepare(k, trilha_sql_sqlite_outbox_rate_forget, tenant, &forget, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_outbox_run(k->c, forget, NULL, err);
+  if (status == TRILHA_OK) status = prepare(k, trilha_sql_sqlite_outbox_rate_charge, tenant, &charge, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(charge, 4, k->claim->limits.json);
+  sqlite3_bind_int(charge, 5, k->claim->grant_count > 0);
+  return trilha_sqlite_outbox_run(k->c, charge, NULL, err);
+}
+
+/* Lowers *share to what the claim's room, the quota, the rate, a pause and a throttle leave the tenant. */
 static trilha_status limit_share(claiming *k, trilha_text tenant, int64_t *share, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *state = NULL, *count = NULL;
   trilha_status status = TRILHA_OK;
   int64_t in_flight = 0;
   bool row = false;
   *share = least(*share, k->lanes - (int64_t)k->count);
+  k->is_barred = false;
   if (k->any_state) {
     status = prepare(k, trilha_sql_sqlite_outbox_tenant_state, tenant, &state, err);
     if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, state, &row, err);
@@ -65,7 +104,11 @@ static trilha_status limit_share(claiming *k, trilha_text tenant, int64_t *share
     k->is_barred = paused || (throttled && k->claim->grant_count == 0 && k->claim->suspect == 0);
     if (k->is_barred) *share = 0;
   }
-  if (k->claim->quota == 0 || *share == 0) return TRILHA_OK;
+  if (k->claim->limits.per_tenant && *share > 0) {
+    status = obey(k, trilha_sql_sqlite_outbox_rate_room, tenant, share, err);
+    k->is_barred = *share <= 0;
+  }
+  if (status != TRILHA_OK || k->claim->quota == 0 || *share <= 0) return status;
   status = prepare(k, trilha_sql_sqlite_outbox_in_flight, tenant, &count, err);
   if (status == TRILHA_OK) status = trilha_sqlite_value(k->c, count, &in_flight, &row, err);
   *share = least(*share, k->claim->quota - in_flight);
@@ -110,7 +153,8 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   sqlite3_bind_int64(put, 4, l->token);
   sqlite3_bind_int64(put, 5, l->until_us);
   sqlite3_bind_int64(put, 6, l->expired_leases);
-  return trilha_sqlite_outbox_run(k->c, put, NULL, err);
+  status = trilha_sqlite_outbox_run(k->c, put, NULL, err);
+  return status == TRILHA_OK && k->claim->limits.has_rate ? charge_rate(k, l->tenant_id, err) : status;
 }
 
 /* Leases up to `share` of the lanes that `query` selects, or none if one of them has an expired lease. */
@@ -303,6 +347,10 @@ static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
   if (status == TRILHA_OK && (k->paused || (k->claim->grant_count > 0 && !k->gate.shut)))
     status = look_for_expired(k, err);
   if (status != TRILHA_OK || k->gate.shut || k->gate.any_expired) return status;
+  int64_t room = 1;
+  status = obey_limits(k, &room, err);
+  k->is_full = room <= 0;
+  if (status != TRILHA_OK || k->is_full) return status;
   *ret_due = k->claim->grant_count > 0; /* a probe need not be due */
   if (*ret_due || (k->claim->known_only && k->claim->known_count == 0)) return TRILHA_OK;
   status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
@@ -341,6 +389,7 @@ static trilha_status claim_in(claiming *k, trilha_text *ret_after, trilha_error 
   if (status != TRILHA_OK || k->gate.shut) return status;
   k->lanes = k->gate.probe ? 1 : claim->lanes;
   if (claim->max_in_flight != 0) status = limit_in_flight(k, err);
+  if (status == TRILHA_OK) status = obey_limits(k, &k->lanes, err);
   if (status == TRILHA_OK && claim->grant_count == 0)
     status = claim->suspect != 0 ? claim_suspect(k, err) : claim_round(k, ret_after, err);
   for (size_t i = 0; status == TRILHA_OK && i < claim->grant_count && (int64_t)k->count < k->lanes; i++)
@@ -369,7 +418,7 @@ trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilh
   if (status == TRILHA_OK && due) status = trilha_sqlite_outbox_end(o, claim_in(&k, ret_after, err), err);
   if (status != TRILHA_OK) return status;
   *ret_count = k.count;
-  if (k.gate.shut) *ret_after = claim->after;
+  if (k.gate.shut || k.is_full) *ret_after = claim->after;
   if (claim->ret_gate != NULL) *claim->ret_gate = k.gate;
   return TRILHA_OK;
 }

@@ -22,7 +22,11 @@ internal sealed record WebhookArguments(
     string? CaFile,
     string? Proxy,
     bool IdPerRevision
-);
+)
+{
+    [System.Text.Json.Serialization.JsonIgnore]
+    public HandlerLimits? Limits { get; init; }
+}
 
 internal sealed record ErasureArguments(string? Keyring, string? Ledger, string? LogUrl);
 
@@ -47,6 +51,8 @@ internal sealed record RelayArguments(
 )
 {
     public string? Build { get; init; }
+
+    public IReadOnlyList<LimitedHandler>? Limits { get; init; }
 
     /// <summary>An inbox needs a row for every message of its destination, or a resend would repeat it and an ordered inbox would see a gap.</summary>
     public bool DeliversElsewhere { get; } = true;

@@ -206,10 +206,12 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
 
     /// <summary>Starts the handler's time limit. False means that the delivery is over.</summary>
-    public bool Begin(ulong delivery, bool unlimited)
+    public bool Begin(ulong delivery, bool unlimited, long? timeoutMs = null)
     {
         var begun = false;
-        IfOpen(() => begun = Native.trilha_async_begin(this, delivery, unlimited ? 0 : -1, null, null) == 0);
+        IfOpen(() =>
+            begun = Native.trilha_async_begin(this, delivery, unlimited ? 0 : (int?)timeoutMs ?? -1, null, null) == 0
+        );
         return begun;
     }
 

@@ -6,7 +6,7 @@ public class DeliveryOptions
     /// <summary>When a handler's token is cancelled, or a webhook's request ends. The default is 30 seconds. A handler has no limit while a debugger is attached.</summary>
     public TimeSpan? HandlerTimeout { get; set; }
 
-    /// <summary>How long a killed process keeps its messages from others. It must exceed <see cref="HandlerTimeout"/> by more than 5 seconds, and by default does so by 20.</summary>
+    /// <summary>How long a killed process keeps its messages from others. It must exceed every time limit by more than 5 seconds. By default it exceeds each destination's longest by 20.</summary>
     public TimeSpan? LeaseDuration { get; set; }
 
     /// <summary>The most aggregates that this process has claimed for one destination, up to 256. The default is eight for each handler that may run. If all destinations are handlers on SQLite, it grows from 16 while they are quick.</summary>

@@ -28,6 +28,9 @@ public sealed class WebhookOptions
     /// <summary>The URL of an HTTP proxy. The environment's proxy is not used.</summary>
     public string? Proxy { get; set; }
 
+    /// <summary>Its own retries, time limit, concurrency and rate.</summary>
+    public HandlerLimits? Limits { get; set; }
+
     internal WebhookArguments ToArguments(string destination)
     {
         if (string.IsNullOrWhiteSpace(Url) || string.IsNullOrWhiteSpace(Secret))
@@ -50,6 +53,9 @@ public sealed class WebhookOptions
             RelayOptions.NullIfEmpty(CaFile),
             RelayOptions.NullIfEmpty(Proxy),
             IdPerRevision
-        );
+        )
+        {
+            Limits = Limits,
+        };
     }
 }

@@ -158,6 +158,7 @@ internal sealed class Delivery(
             )
             .ConfigureAwait(false);
         host.Metrics?.Record(context, startedAt, null);
+        host.Logger.Delivered(context.Name, destination.Name, context.Attempt, context.MessageId);
 
         void OnFailure(Exception error, Type? handler)
         {

@@ -53,6 +53,8 @@ internal sealed record HandlerDefinition(
 
     public IsolationLevel IsolationLevel { get; init; } = IsolationLevel.Unspecified;
 
+    public HandlerLimits? Limits { get; init; }
+
     /// <summary>The destinations that its code names. An outbox may know of others.</summary>
     public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];
 
@@ -98,6 +100,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public List<HandlerDefinition> Handlers { get; } = [];
     public List<ScheduleDefinition> Schedules { get; } = [];
     public Dictionary<string, Type> Transports { get; } = [];
+    public Dictionary<string, HandlerLimits?> TransportLimits { get; } = [];
     public List<Type> Middleware { get; } = [];
     public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];
 

@@ -109,6 +109,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
     /// <param name="renamedFrom">The former class, as a refused start prints it. Only a class that shares its destination, and is moving or retiring, may need it.</param>
     /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
+    /// <param name="limits">Its own retries, time limit, concurrency and rate.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
         string? name = null,
         string version = "1.0.0",
@@ -116,7 +117,8 @@ public sealed class TrilhaBuilder<TContext>
         DateTimeOffset? from = null,
         bool retired = false,
         string? renamedFrom = null,
-        IsolationLevel isolationLevel = IsolationLevel.Unspecified
+        IsolationLevel isolationLevel = IsolationLevel.Unspecified,
+        HandlerLimits? limits = null
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage> =>
@@ -128,7 +130,8 @@ public sealed class TrilhaBuilder<TContext>
             from,
             retired,
             renamedFrom,
-            isolationLevel
+            isolationLevel,
+            limits
         );
 
     /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Its route needs a migration of the producer.</summary>
@@ -140,6 +143,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
     /// <param name="renamedFrom">The former class, as a refused start prints it. Only a class that shares its destination, and is moving or retiring, may need it.</param>
     /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
+    /// <param name="limits">Its own retries, time limit, concurrency and rate.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
         string? name = null,
@@ -148,7 +152,8 @@ public sealed class TrilhaBuilder<TContext>
         DateTimeOffset? from = null,
         bool retired = false,
         string? renamedFrom = null,
-        IsolationLevel isolationLevel = IsolationLevel.Unspecified
+        IsolationLevel isolationLevel = IsolationLevel.Unspecified,
+        HandlerLimits? limits = null
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
@@ -176,6 +181,7 @@ public sealed class TrilhaBuilder<TContext>
                 IsRetired = retired,
                 RenamedFrom = renamedFrom,
                 IsolationLevel = isolationLevel,
+                Limits = limits,
             }
         );
         return this;
@@ -198,10 +204,13 @@ public sealed class TrilhaBuilder<TContext>
     }
 
     /// <summary>Sends a destination's messages through a transport, without a transaction or an inbox.</summary>
-    public TrilhaBuilder<TContext> Transport<TTransport>(string destination)
+    /// <param name="destination">The name that messages are routed to.</param>
+    /// <param name="limits">Its own retries, time limit, concurrency and rate.</param>
+    public TrilhaBuilder<TContext> Transport<TTransport>(string destination, HandlerLimits? limits = null)
         where TTransport : class, IOutboxTransport
     {
         module.Transports[Names.Destination(destination, nameof(destination))] = typeof(TTransport);
+        module.TransportLimits[destination] = limits;
         return this;
     }
 

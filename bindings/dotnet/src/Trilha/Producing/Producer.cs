@@ -71,6 +71,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         if (result.FoundReport)
             TransactionReport.NoteOffer(session.Connection, Module.Schema, isOffered: true);
         Host.Recorder?.Add(Module, outgoing.Messages);
+        LogEnqueues(outgoing);
         record?.Wrote(result.State, request.Mark, events);
     }
 
@@ -101,7 +102,14 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         };
         record.Involve(this, enqueues: outgoing.Messages.Count > 0);
         record.WriteAtCommit(write, events);
+        LogEnqueues(outgoing);
         await PlanCache.KeepAsync(session, report.BackendId).ConfigureAwait(false);
+    }
+
+    private void LogEnqueues(Outgoing outgoing)
+    {
+        foreach (var message in outgoing.Messages)
+            Host.Logger.Enqueued(Module.Name, message.Definition.Name, message.Id);
     }
 
     private WriteRequest RequestFor(Session session, Outgoing outgoing, SaveRights rights)
