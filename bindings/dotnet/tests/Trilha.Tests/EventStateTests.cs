@@ -290,26 +290,34 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task A_mapper_cannot_replace_or_hold_back_a_message(bool holdsBack, bool isOfInterface)
+    public async Task A_mapper_cannot_replace_a_message(bool inList, bool isOfInterface)
     {
         await using App app = new(Store.Sqlite)
         {
             Purchasing = t => _ = isOfInterface ? t.Map<INote>(Mask) : t.Map<Approved>(Mask),
         };
-        const string Refusal = "takes Approved, which is a Message";
-        await (isOfInterface ? app.Host.StartAsync() : app.Host.StartAsync().IsRefused(Refusal));
-        await app.Db().Save(Order.Approved("card")).IsRefused(Refusal);
+        await app.Db().Save(Order.Approved("card")).IsRefused("Map cannot return Approved");
         app.AssertSaved();
 
-        object? Mask(INote raised) => holdsBack ? null : new Approved("");
+        object Mask(INote raised) => inList ? new[] { new Approved("") } : new Approved("");
     }
 
     [Fact]
-    public async Task A_mapper_of_an_interface_may_return_messages_that_have_it()
+    public async Task A_mapper_of_an_interface_may_pass_a_message_on()
     {
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<INote>(e => new Approved(e.Note)) };
-        await app.Db().Save(Order.With(new Unrouted("a")));
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<INote>(e => e) };
+        await app.Db().Save(Order.Approved("a"));
         app.AssertSaved("a");
+    }
+
+    [Fact]
+    public async Task A_mapper_may_add_to_a_message()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Approved>(_ => new Exported("b")) };
+        await app.Host.StartAsync();
+        await app.Db().Save(Order.Approved("a"));
+        Assert.Equal(["a", "b"], app.Messages);
+        Assert.False(app.Logged("Warning: Module"));
     }
 
     [Theory, EveryCase]

@@ -22,7 +22,6 @@ public class PayloadNameTests
         ["Listed.How.Amount"] = () => Read<Listed>("{'how': {'id': 1, 'name': 'a', 'count': 1, 'total': 12}}"),
         ["Paid.How (as another case of its union)"] = () => Read<Paid>("{'how': {'unitPrice': 1, 'pan': '4111'}}"),
         ["Aliased.Amount"] = () => Read<Aliased>("{'total': 12}"),
-        ["Open.NetTotal"] = () => Read<Open>("{'net_total': 12}"),
         ["Hidden.Name"] = () => Read<Hidden>("{'order': 1, 'name': 'a'}"),
     };
 
@@ -46,13 +45,6 @@ public class PayloadNameTests
         Assert.Equal(0, Assert.IsType<Cash>(Read<Tender>("{'kind': 'cash'}")).Change);
         Assert.Equal(0, Read<Renamed>("{}").Amount);
         Assert.Equal("1", Assert.IsType<Card>(Read<Payment>("{'$type': 'card', 'cardNumber': '1'}")).CardNumber);
-    }
-
-    [Fact]
-    public void A_class_with_extension_data_may_lack_a_member_and_keep_an_unknown_one()
-    {
-        Assert.Equal(12, Read<Open>("{'total': 12}").Rest!["total"].GetInt32());
-        Assert.Throws<MessageRejectedException>(() => Read<Open>("{'computed': 12}"));
     }
 
     [Fact]
@@ -136,15 +128,6 @@ public class PayloadNameTests
     {
         public decimal Amount { get; init; }
         public decimal Total => Amount;
-    }
-
-    private sealed record Open
-    {
-        public decimal NetTotal { get; init; }
-        public decimal Computed => NetTotal;
-
-        [JsonExtensionData]
-        public Dictionary<string, JsonElement>? Rest { get; init; }
     }
 
     private sealed record Paid(Method How);

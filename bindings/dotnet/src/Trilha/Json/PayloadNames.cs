@@ -24,12 +24,8 @@ internal sealed class PayloadNames
     // The names that are written and never read. One may be a renamed member's former name.
     private readonly HashSet<string> computed = [];
 
-    // With [JsonExtensionData], the values of unknown names arrive too.
-    private readonly bool keepsUnknown;
-
     private PayloadNames(JsonTypeInfo type)
     {
-        keepsUnknown = type.Properties.Any(each => each is { IsExtensionData: true, Get: not null, Set: not null });
         Dictionary<string, int> names =
                 new(
                     type.Options.PropertyNameCaseInsensitive ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal
@@ -182,7 +178,7 @@ internal sealed class PayloadNames
     {
         Span<Given> given = stackalloc Given[members.Count];
         Span<char> buffer = stackalloc char[NameBytesMax];
-        var losesValue = false;
+        var hasUnknown = false;
         while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
         {
             var name =
@@ -200,8 +196,8 @@ internal sealed class PayloadNames
             // Names such as $type and $ref are the serializer's own.
             if (name is not ['$', ..] && !name.SequenceEqual(discriminator))
             {
+                hasUnknown = true;
                 var isComputed = computed.GetAlternateLookup<ReadOnlySpan<char>>().Contains(name);
-                losesValue |= isComputed || !keepsUnknown;
                 // The name may be that of another case's member, before a rename.
                 if (hasOtherCases && !isComputed)
                     return " (as another case of its union)";
@@ -214,7 +210,7 @@ internal sealed class PayloadNames
             return $".{members[unmatched].Name}";
         foreach (var index in needed)
         {
-            if (losesValue && given[index] == Given.No)
+            if (hasUnknown && given[index] == Given.No)
                 return $".{members[index].Name}";
         }
         return null;

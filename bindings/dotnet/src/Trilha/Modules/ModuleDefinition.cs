@@ -149,13 +149,6 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
         );
     }
 
-    /// <summary>A mapper that returns nothing, or something else, may be meant to hold its event back.</summary>
-    public static InvalidOperationException MappedMessage(Mapper mapper, Type message) =>
-        new(
-            $"Map<{mapper.Event.Name}> takes {message.Name}, which is a Message and would be sent whatever the mapper returns. "
-                + "Raise an event of a class that is not a Message, and map it to each message that should be sent. Or give Map a class that no message has."
-        );
-
     public InvalidOperationException Undeclared(Type type) =>
         new(
             $"{type.Name} is not a message of the module \"{Name}\". Declare it with Message<{type.Name}>(name) in AddTrilha."

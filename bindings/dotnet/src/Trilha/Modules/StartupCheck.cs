@@ -34,9 +34,6 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             RequireRoutesOfNamedHandlers();
         foreach (var module in host.Modules)
         {
-            // A mapper of a base class may never meet a message, so only the save refuses that.
-            if (module.Mappers.Find(each => module.Messages.ContainsKey(each.Event)) is { } mapper)
-                throw ModuleDefinition.MappedMessage(mapper, mapper.Event);
             // An older version may be declared only for its backlog, so its enqueue is refused instead.
             foreach (var versions in module.Messages.Values.GroupBy(message => message.Name))
                 module.Checks.RequireOwnRoutes(versions.MaxBy(each => (each.Major.Length, each.Major))!);

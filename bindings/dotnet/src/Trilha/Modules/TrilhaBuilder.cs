@@ -81,7 +81,7 @@ public sealed class TrilhaBuilder<TContext>
     }
 
     /// <summary>Turns an event into messages. It runs after the rows are written, so entities have their generated keys, and may run again in a retry.</summary>
-    /// <remarks>An event that is itself a <c>Message</c> cannot be mapped. It cannot lazy-load rows that the save has deleted.</remarks>
+    /// <remarks>It adds messages: an event that is itself a <c>Message</c> is sent too, so a result of the event's own class is refused. It cannot lazy-load rows that the save has deleted.</remarks>
     /// <param name="map">Returns a declared message, a sequence of them, or null. It must not change entities.</param>
     public TrilhaBuilder<TContext> Map<TEvent>(Func<TEvent, object?> map)
         where TEvent : notnull

@@ -76,7 +76,7 @@ internal sealed record OutgoingMessage(
 {
     private const int PayloadBytesMax = 1024 * 1024;
 
-    /// <summary>The object itself if it is a message, or else what the mappers make of it.</summary>
+    /// <summary>The object itself if it is a message, followed by what the mappers make of it.</summary>
     public static IEnumerable<OutgoingMessage> From(
         ModuleDefinition module,
         object raised,
@@ -84,19 +84,35 @@ internal sealed record OutgoingMessage(
         MessageHeaders headers
     )
     {
-        var isMessage = module.FindMessage(raised.GetType()) is not null;
-        List<object> messages = isMessage ? [raised] : [];
+        List<object> messages = module.FindMessage(raised.GetType()) is null ? [] : [raised];
         foreach (var mapper in module.Mappers.Where(mapper => mapper.Event.IsInstanceOfType(raised)))
         {
-            if (isMessage)
-                throw ModuleDefinition.MappedMessage(mapper, raised.GetType());
             if (mapper.Map(raised) is not { } mapped)
                 continue;
-            messages.AddRange(
+            var results =
                 mapped is IEnumerable several && module.FindMessage(mapped.GetType()) is null
                     ? several.OfType<object>()
-                    : [mapped]
-            );
+                    : [mapped];
+            foreach (var result in results)
+            {
+                var type = result.GetType();
+                // A mapper of a base class may pass on the events that are messages already.
+                if (
+                    mapper.Event != type
+                    && messages is [var own, ..]
+                    && ReferenceEquals(own, raised)
+                    && ReferenceEquals(result, raised)
+                )
+                    continue;
+                if (type == raised.GetType())
+                {
+                    throw new InvalidOperationException(
+                        $"Map cannot return {type.Name}, which is the class of its event. Map only adds messages, so it cannot change or hold back that one. "
+                            + "Raise an event of a class that is not a Message, and map it to the message."
+                    );
+                }
+                messages.Add(result);
+            }
         }
         if (messages.Count > 1 && headers.DelayKey is not null)
         {
