@@ -129,14 +129,14 @@ test("pg keeps work together, and an application's wrapper of its client still e
   await assert.rejects(transaction({ query, on: ignore, off: ignore }, ignore), /pass the Pool of pg itself/);
 });
 
-test('unawaited nested transactions that await each other fail with their parent, and do not hang', async (t) => {
+test('unawaited nested transactions that await each other commit with their parent, and do not hang', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const parent = transaction(shop.pool, () => {
     const first = transaction(shop.pool, (tx) => shop.outbox.enqueue(tx, message('k')));
     transaction(shop.pool, () => first).catch(ignore);
   });
-  await assert.rejects(parent, { code: 'TRANSACTION_DEADLOCK' });
-  await shop.has('k', 0, 0);
+  await parent;
+  await shop.has('k', 0, 1);
 });
 
 test("an effect in TypeORM's own transaction may nest a transaction() after the effect beside it has ended", async (t) => {

@@ -160,6 +160,25 @@ public class SaveTests
     }
 
     [Fact]
+    public async Task A_change_after_that_refusal_does_not_give_the_cleared_event_up()
+    {
+        Order order = new() { Name = "first" };
+        await using App app = new(Store.Sqlite)
+        {
+            Options = options =>
+                options.AddInterceptors(new BeforeSave(() => order.Events?.Clear(), suppresses: false)),
+        };
+        var db = app.Db();
+        await db.Save(order);
+        (order.Name, order.Version) = ("second", 5);
+        order.Raise(new Approved("a"));
+        await db.SaveChangesAsync().IsRefused("Approved");
+        order.Name = "failed";
+        await db.SaveChangesAsync().IsRefused("Approved");
+        Assert.Equal(["first"], app.Orders);
+    }
+
+    [Fact]
     public async Task A_collector_that_pops_its_events_is_refused()
     {
         Queue<object[]> events = new([

@@ -207,6 +207,8 @@ public class TenantSwitchTests
     [InlineData(typeof(ByCompanyId), true)]
     [InlineData(typeof(ByTenantAndBranch), true)]
     [InlineData(typeof(ByEquals), true)]
+    [InlineData(typeof(ByCombinedFilter), true)]
+    [InlineData(typeof(OfAnotherBranch), false)]
     [InlineData(typeof(Unfiltered), true)]
     [InlineData(typeof(ByUserUnlessManager), false)]
     [InlineData(typeof(Lease), false)]
@@ -228,20 +230,14 @@ public class TenantSwitchTests
     }
 
     [Theory, EveryCase(AllCombinations = true)]
-    public async Task A_row_that_the_filter_hides_is_refused_whatever_its_column_is_called(
-        Way way,
-        bool isNew,
-        bool isOwnRow
-    )
+    public async Task A_row_that_the_filter_hides_is_refused_whatever_its_column_is_called(Way way, bool isOwnRow)
     {
         await using var app = WithAccounts();
         app.Purchasing = t => t.TenantFrom(db => db.Tenant == "1" ? "acme" : "globex");
         app.Database.Query("CREATE TABLE Project (Id INTEGER PRIMARY KEY, OrgId); INSERT INTO Project VALUES (1, 2)");
         var db = app.Db();
         db.Tenant = isOwnRow ? "2" : "1";
-        var project = isNew
-            ? db.Add(new Project { Id = 2, OrgId = "2" }).Entity
-            : db.Set<Project>().IgnoreQueryFilters().Single();
+        var project = db.Set<Project>().IgnoreQueryFilters().Single();
         var sending = db.ExecuteInTransactionAsync(async token =>
         {
             if (way == Way.Raise)
@@ -253,6 +249,19 @@ public class TenantSwitchTests
         });
         await (isOwnRow ? sending : sending.IsRefused("EnqueueOptions.TenantId"));
         Assert.Equal(isOwnRow ? ["globex"] : [], app.Stored("tenant_id"));
+    }
+
+    [Fact]
+    public async Task A_new_row_for_another_user_passes_where_rows_have_no_tenant_column()
+    {
+        await using var app = WithAccounts();
+        app.Purchasing = t => t.TenantFrom(_ => "acme");
+        app.Database.Query("CREATE TABLE Assignment (Id INTEGER PRIMARY KEY, UserId)");
+        var db = app.Db();
+        db.Tenant = "ana";
+        db.Enqueue(new Approved("acme"), db.Add(new Assignment(1, "bia")).Entity);
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "acme");
     }
 
     [Fact]
@@ -398,9 +407,15 @@ public class TenantSwitchTests
         public string OrgId { get; set; } = "";
     }
 
+    private sealed record Assignment(int Id, string UserId);
+
     private sealed record Reminder(int Id, string OrgId, string UserId);
 
     private sealed record Deal(int Id = 1, string BuyingTenant = "2", string SellingTenant = "1");
+
+    private sealed record ByCombinedFilter(int Id = 1, string OrgId = "2");
+
+    private sealed record OfAnotherBranch(int Id = 1, string TenantId = "1", string BranchId = "2");
 
     private sealed record ByCompanyId(int Id = 1, string CompanyId = "2");
 
@@ -428,6 +443,13 @@ public class TenantSwitchTests
                 .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
             modelBuilder.Entity<ByEquals>().HasQueryFilter(each => each.TenantId.Equals(db.Tenant));
             modelBuilder.Entity<Unfiltered>();
+            modelBuilder
+                .Entity<ByCombinedFilter>()
+                .HasQueryFilter(each => db.AcceptsChanges ? each.OrgId == db.Tenant & each.Id > 0 : true);
+            modelBuilder
+                .Entity<OfAnotherBranch>()
+                .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
+            modelBuilder.Entity<Assignment>().HasQueryFilter(each => each.UserId == db.Tenant);
             modelBuilder.Entity<Project>().HasQueryFilter(each => each.OrgId == db.Tenant);
             modelBuilder
                 .Entity<Reminder>()

@@ -127,7 +127,7 @@ export function transaction<D extends object, R>(
   work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
-  // The parent reports its own failure, so a call that nobody awaits must not end the process with it.
+  // The parent reports its own failure, so this promise needs no handler for it. A caller's own promise still does.
   const undone = (): void => void result.catch(ignore);
   const result: Promise<R> = mocks.transaction?.(db, work) ?? runTransaction(db, work, options, undefined, undone);
   return result;

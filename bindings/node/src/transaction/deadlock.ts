@@ -67,12 +67,3 @@ export async function awaitEndOfLeft(owner: unknown): Promise<void> {
   const ended = scopeLeftOn(owner)?.ended.then(() => true);
   if (ended !== undefined && !(await within(CONNECTION_STALL_MS, ended))) throw onlyConnectionError();
 }
-
-/** @internal For a nested transaction that has ended. The commit waits for the others, and one of them may await this one. */
-export async function awaitOutcome(scope: Scope): Promise<void> {
-  await within(STALL_MS, scope.ended);
-  if (scope.state !== 'open') return await scope.ended;
-  throw (scope.doom ??= deadlock(
-    'work that a transaction did not await still runs, and may wait for a nested transaction() that waits for the commit: await it inside, or put it in allowSeparateCommit()',
-  ));
-}

@@ -1,13 +1,15 @@
 // Runs a transaction() or an ORM's own transaction that is called inside another, as a savepoint.
 import { TrilhaError, ignore } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
-import { awaitOutcome } from './deadlock.js';
 import { partsAround } from './guest.js';
 import { Part } from './savepoints.js';
 import { type Scope, enter, workingScope } from './scope.js';
 
 /** How long one holds up the next. It may be waiting for that one. */
 const TURN_MS_MAX = 2000;
+
+/** How long one that has ended waits for the commit, which may itself wait for that one's caller. */
+const OUTCOME_MS_MAX = 10_000;
 
 /** By enclosing part or scope: settles when its newest nested transaction has had its turn. */
 const turns = new WeakMap<object, Promise<unknown>>();
@@ -58,7 +60,7 @@ export async function requireParent(scope: Scope, outer: readonly Part[]): Promi
   // Several effects can share an adopted transaction, whose commit is somebody else's.
   const isAwaited =
     scope.adopted || outer.some(({ state }) => state !== 'kept') || Boolean(scope.savepoints?.guests.size);
-  if (scope.hasWorkEnded && !isAwaited) await awaitOutcome(scope);
+  if (scope.hasWorkEnded && !isAwaited) await within(OUTCOME_MS_MAX, scope.ended);
   if (scope.state !== 'failed' && outer.every(({ state }) => state !== 'undone')) return;
   throw undoneError();
 }

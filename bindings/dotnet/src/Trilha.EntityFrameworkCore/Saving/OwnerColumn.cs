@@ -83,9 +83,13 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
                 left,
                 right
             ),
-            BinaryExpression { NodeType: ExpressionType.AndAlso } both => In(both.Left, both.Right, isRequired),
+            BinaryExpression { NodeType: ExpressionType.AndAlso or ExpressionType.And } both => In(
+                both.Left,
+                both.Right,
+                isRequired
+            ),
             BinaryExpression either => In(either.Left, either.Right, false),
-            ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, false),
+            ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, isRequired),
             InvocationExpression { Expression: LambdaExpression combined } => ComparisonsIn(combined.Body, isRequired),
             _ => [],
         };

@@ -185,10 +185,13 @@ internal sealed class OwnerWatch(
             if (column.IsNamed(word))
                 return compared.Any() || (!isOwn && FormOf(column.OwnerOf(entry)) == FormOf(current));
             // A branch's or a user's number may equal the tenant's by chance.
+            if (columns.Any(other => other.IsNamed(word) && other.Variables.Any()))
+                return false;
             if (compared.Contains(current) && (!FormOf(current).IsNumber || (column.IsRequired && isStored)))
                 return true;
-            // Unless a column holds the tenant itself, any that hides the row from this context may stand for the tenant.
+            // Unless a column holds the tenant itself, any that hides a stored row from this context may stand for the tenant.
             return !isOwn
+                && isStored
                 && column.IsRequired
                 && compared.Any(value => value is not null)
                 && ContextTenancy.MayBeKey(column.Property.ClrType);

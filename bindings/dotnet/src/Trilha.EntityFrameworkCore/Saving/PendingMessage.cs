@@ -79,6 +79,9 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Whether a dispatcher may have found it: in ChangeTracker.Entries(), or as an interceptor of a save.</summary>
     public bool WasExposed { get; set; }
 
+    /// <summary>Whether a save was refused because it was cleared. A later change of its row does not give it up.</summary>
+    public bool WasMissed { get; set; }
+
     /// <summary>The options with which it was enqueued.</summary>
     public EnqueueOptions? Options { get; init; }
 

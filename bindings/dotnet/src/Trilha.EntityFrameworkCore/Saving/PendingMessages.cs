@@ -358,7 +358,10 @@ internal sealed class PendingMessages
             if (action >= SaveAction.RefusePart)
             {
                 if (message.Origin == MessageOrigin.Audit || Module.IsDurable(message.Value))
+                {
+                    message.WasMissed |= action == SaveAction.RefuseCleared;
                     throw SaveRefusals.For(message, action);
+                }
                 // An event for AfterCommit may be lost anyway, so it stops no save.
                 action = action == SaveAction.RefuseCleared ? SaveAction.ReportCleared : SaveAction.DropAndWarn;
             }

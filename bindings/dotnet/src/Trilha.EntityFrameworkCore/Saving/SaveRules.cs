@@ -246,7 +246,8 @@ internal sealed class SaveRules(
         // Clearing the event says that a change that is not whole is given up.
         var extent = message.Work is { } work ? ExtentOf(message, work) : ChangeExtent.Whole;
         if (
-            extent is ChangeExtent.Nothing or ChangeExtent.Part
+            extent is ChangeExtent.Nothing
+            || (extent is ChangeExtent.Part && !message.WasMissed)
             || (extent is null && message.State != MessageState.Waiting)
         )
             return SaveAction.Drop;

@@ -22,9 +22,8 @@ internal sealed class Routing
             .SelectMany(module => module.Messages.Values)
             .ToList();
         // If several modules declare a handler's message, only `to:` can say whose messages it gets.
-        var subscribers = handlers.FindAll(handler =>
-            !handler.IsRetired && !handler.RunsAt.Any(guarded.Contains) && !ofOthers.Exists(handler.Takes)
-        );
+        var inService = handlers.FindAll(handler => !handler.IsRetired && !handler.RunsAt.Any(guarded.Contains));
+        var subscribers = inService.FindAll(handler => !ofOthers.Exists(handler.Takes));
         foreach (var calls in producer.MessageCalls.GroupBy(call => call.Message, call => call.To))
         {
             var (message, named) = (calls.Key, calls.OfType<string>().ToList());
@@ -45,8 +44,24 @@ internal sealed class Routing
                 derived.Add((message, producer.Name));
         }
         Versioned.UnionWith(derived);
+        Unclear = (
+            from call in producer.MessageCalls
+            where call.To is null
+            from module in modules
+            where module != producer
+            from handler in module.Handlers.Intersect(inService).Except(subscribers)
+            where
+                handler.Takes(call.Message)
+                && !module.Messages.Values.Any(handler.Takes)
+                && !handler.RunsAt.Any(name => Versioned.Contains((call.Message, name)))
+            select $"Several modules declare {call.Message.Type.Name}, so it is unclear whether {handler.Handler.Name} gets that of \"{producer.Name}\". "
+                + $"If it does, change that module's call to {Line(call.Message, handler.Destination)}. Otherwise give the call `to: \"{producer.Name}\"`."
+        ).FirstOrDefault();
         Routes = [.. Versioned.Select(each => new Route(each.Message.Name, each.Destination))];
     }
+
+    /// <summary>Why the start must fail: a second module that declares a message would take a subscriber from the first.</summary>
+    public string? Unclear { get; }
 
     public HashSet<Route> Routes { get; }
     public HashSet<(MessageDefinition Message, string Destination)> Versioned { get; } = [];
@@ -67,6 +82,6 @@ internal sealed class Routing
         return message is null ? ""
             : to == producer.Name
                 ? $" If its handlers are in other services, name their destination: {Line(message, "DESTINATION")}."
-            : $" If the migration lacks this route, the design-time context cannot see its handler. Then add {Line(message, to)} to the module \"{producer.Name}\".";
+            : $" If the migration lacks this route, the design-time context cannot see its handler. Then write {Line(message, to)} in the module \"{producer.Name}\", in place of its call without `to:`.";
     }
 }

@@ -34,6 +34,8 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             RequireRoutesOfNamedHandlers();
         foreach (var module in host.Modules)
         {
+            if (module.Routing.Unclear is { } unclear)
+                throw new InvalidOperationException(unclear);
             // An older version may be declared only for its backlog, so its enqueue is refused instead.
             foreach (var versions in module.Messages.Values.GroupBy(message => message.Name))
                 module.Checks.RequireOwnRoutes(versions.MaxBy(each => (each.Major.Length, each.Major))!);
@@ -73,7 +75,7 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             from message in producer.Messages.Values.Where(handler.Takes)
             where !host.Modules.Any(module => handler.RunsAt.Any(to => module.Routes.Contains(new(message.Name, to))))
             select $"{handler.Handler.Name} would never run, because no module sends {message.Name} to \"{handler.Destination}\", which has no endpoint either. "
-                + $"Add {Routing.Line(message, handler.Destination)} to the module \"{producer.Name}\".";
+                + $"If another process has that endpoint, or maps it later, call AddTrilhaInboxGuard(\"{handler.Destination}\"). Otherwise add {Routing.Line(message, handler.Destination)} to the module \"{producer.Name}\".";
         if (unserved.FirstOrDefault() is { } refusal)
             throw new InvalidOperationException(refusal);
     }

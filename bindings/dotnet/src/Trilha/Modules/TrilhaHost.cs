@@ -116,7 +116,7 @@ internal sealed class TrilhaHost
             if (producer.Routing.FindDerivedAt(destination) is { } message)
             {
                 throw new InvalidOperationException(
-                    $"\"{destination}\" has an endpoint, and its handler would also get {message.Name} directly from the module \"{producer.Name}\". If it should, add {Routing.Line(message, destination)} there. "
+                    $"\"{destination}\" has an endpoint, and its handler would also get {message.Name} directly from the module \"{producer.Name}\". If it should, write {Routing.Line(message, destination)} there, in place of any call without `to:`. "
                         + $"Otherwise pass that name to Handle, and call AddTrilhaInboxGuard(\"{destination}\"), which keeps the route out of migrations."
                 );
             }

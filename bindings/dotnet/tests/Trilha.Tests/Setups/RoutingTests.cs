@@ -101,6 +101,21 @@ public class RoutingTests
     }
 
     [Fact]
+    public async Task A_second_module_that_declares_a_class_cannot_take_the_subscriber_of_the_first()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.Message<Placed>(Name).Handle<Placed, Scripted>(),
+            Budget = t => t.Handle<Placed, Scripted>(),
+        };
+        app.Register = services =>
+            services
+                .AddDbContext<StockDb>(options => options.UseSqlite(app.Database.ConnectionString))
+                .AddTrilha<StockDb>("stock", t => t.Message<Placed>(Name, to: "budget"));
+        await app.Host.StartAsync().IsRefused($"change that module's call to {Line}");
+    }
+
+    [Fact]
     public async Task An_endpoint_refuses_a_route_that_only_its_handler_has_asked_for()
     {
         await using App app = new(Store.Sqlite)
@@ -209,4 +224,6 @@ public class RoutingTests
     }
 
     public sealed record Placed(string Note) : INote;
+
+    private sealed class StockDb(DbContextOptions<StockDb> options) : DbContext(options);
 }
