@@ -100,6 +100,19 @@ def test_a_restart_refuses_and_repeats_nothing():
     assert (s.seen()["calls"], s.seen()["refused"]) == (12, 0), s.seen()
 
 
+def test_after_a_restart_a_long_call_holds_up_no_other_message():
+    s = scene()
+    s.start()
+    s.queue("long")
+    s.pair.sql(FLUSH_LEASES)
+    s.pair.do("kill", "a")
+    s.pair.resume("a")
+    wait_until(lambda: s.pair.sql("SELECT FROM billing.outbox_worker WHERE seen_at > pg_postmaster_start_time()"), "a heartbeat")
+    s.queue("next")
+    s.deliver()
+    assert keys_in(s.pair.direct("a")) == ["long", "next"]
+
+
 def test_an_inbox_on_another_server_works_even_if_it_is_a_copy_of_the_outbox():
     s = scene()
     [(outbox_id,)] = s.pair.sql("SELECT outbox_id FROM billing.outbox_state")

@@ -25,5 +25,11 @@ SELECT DISTINCT a.name
 FROM {{p}}outbox_schedule_awaited a
 CROSS JOIN {{p}}outbox_lane l ON l.destination = a.destination AND l.aggregate_id = a.aggregate_id
 WHERE l.head_sequence <= a.aggregate_sequence AND l.state <> 'X' AND l.error_code IS NOT 'COPY_HELD'
-    AND (a.is_served OR NOT EXISTS (
-        SELECT 1 FROM {{p}}outbox_schedule_awaited o WHERE o.name = a.name AND o.is_served));
+    AND (a.is_served OR NOT (
+        EXISTS (SELECT 1 FROM {{p}}outbox_schedule_awaited o WHERE o.name = a.name AND o.is_served)
+        OR EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_declared_schedule d
+            JOIN {{p}}outbox_runs_at r ON r.type_pattern = d.message_type OR (substr(r.type_pattern, -1) = '*'
+                AND substr(d.message_type, 1, length(r.type_pattern) - 1) || '*' = r.type_pattern)
+            WHERE d.name = a.name AND r.role <> 'retired')));

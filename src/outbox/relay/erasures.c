@@ -37,6 +37,13 @@ static bool must_compare(const trilha_relay_worker *w, const trilha_outbox_histo
   return w->relay->names_ledger && !w->erasures.compared;
 }
 
+void trilha_relay_note_server(trilha_relay_worker *worker, int64_t server_us) {
+  trilha_outbox_history history;
+  if (worker->erasures.due || worker->erasures.server_us == server_us) return;
+  worker->erasures.due = read_history(worker, &history, NULL) != TRILHA_OK || history.unrecorded_move ||
+                         (history.unchecked && !history.has_messages) || must_compare(worker, &history);
+}
+
 bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group) {
   trilha_relay_erasures *e = &worker->erasures;
   if (e->knows_server && e->server_us == group->leases->server_us && !e->in_copy)

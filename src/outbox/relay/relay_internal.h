@@ -516,6 +516,8 @@ trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) T
 trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker);
 
 /* erasures.c */
+/* After a heartbeat. Only a change that needs work makes the worker's `erasures` due, and so waits for its calls. */
+void trilha_relay_note_server(trilha_relay_worker *worker, int64_t server_us);
 /* Whether what the group has read may be sent. If not, the worker's `erasures` are due. Marks what a copy inherited. */
 bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group);
 static inline bool trilha_relay_is_inherited(const trilha_sending *lane, size_t at) {

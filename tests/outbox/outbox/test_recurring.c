@@ -229,6 +229,15 @@ static void a_handler_that_was_rolled_back_holds_up_no_occurrence(void **state) 
   end(&w);
 }
 
+static void an_occurrence_that_went_only_to_absent_handlers_does_not_hold_up_one_that_has_returned(void **state) {
+  world w = begin(state);
+  for (int hour = 1; hour <= 2; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_delayed"), 1);
+  start_build(&w, "order.paid");
+  assert_sends(&w, "reports", "02 ");
+  end(&w);
+}
+
 static void a_silent_worker_holds_up_occurrences_only_if_no_other_gets_them(void **state) {
   world w = begin(state);
   CHECKED(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("down"), error));
@@ -402,6 +411,7 @@ int main(void) {
       TEST(a_refused_message_leaves_its_occurrence_due),
       TEST(only_the_latest_waits_until_every_handler_has_finished_the_earlier_one),
       TEST(a_handler_that_was_rolled_back_holds_up_no_occurrence),
+      TEST(an_occurrence_that_went_only_to_absent_handlers_does_not_hold_up_one_that_has_returned),
       TEST(a_silent_worker_holds_up_occurrences_only_if_no_other_gets_them),
       TEST(an_occurrence_that_fails_alone_for_a_day_gives_way),
       TEST(a_definition_stays_in_force_while_a_live_build_has_it),

@@ -99,8 +99,8 @@ export class MessageHandlers {
     this.declaration = declaration;
     declared.unroutedTypes = this.unrouted = new UnroutedTypes(session, outbox, routeRemedy(installs, schema));
     if (!inTest && (relay === false || this.methods.size === 0)) this.unrouted.watchLoadedTypes();
-    if (installs) return await this.install(session, outbox, declaration);
     declared.whyNotReady = () => declaration.whyNotReady();
+    if (installs) return await this.install(session, outbox, declaration);
     const known = await declaration.prepare(this.items);
     if (known === undefined || this.methods.size === 0) return;
     const stored = await within(

@@ -234,10 +234,10 @@ export class OutboxDeclaration {
     }
   }
 
-  /** For a process that installs nothing. A login without any duty skips the check of the routes. */
+  /** Only a process that installs nothing checks its routes. A login without any duty skips the check of the routes. */
   async whyNotReady(): Promise<string | undefined> {
     if (this.#undeclared !== undefined) return `the handlers cannot be declared: ${this.#undeclared}`;
-    if (this.#items.length === 0) return undefined;
+    if (this.#settings.installs || this.#items.length === 0) return undefined;
     try {
       const result = await this.#declare(true);
       this.#warn(result);

@@ -2,8 +2,8 @@
 
 -- Whether an occurrence runs or retries. One that a copy has inherited does neither.
 -- A route outlives a rollback, so only the served destinations count: a build has a handler of the message there, or a
--- live worker delivers there without declaring handlers, as for a webhook. If none is served, all count, so that a
--- worker that was down gets no burst.
+-- live worker delivers there without declaring handlers, as for a webhook. If none is served, and no build has a
+-- handler for the next occurrence either, all count, so that a worker that was down gets no burst.
 -- No locks. Reads the declarations and workers. Index: outbox_lane_due, for the lanes of the message's tenant.
 CREATE OR REPLACE FUNCTION {{p}}outbox_occurrence_runs(p_message uuid) RETURNS boolean
     LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
@@ -25,7 +25,12 @@ BEGIN
                 FROM {{p}}outbox_worker w
                 WHERE w.holds ? t.name AND w.expected_by > statement_timestamp() AND NOT EXISTS (
                     SELECT FROM {{p}}outbox_runs_at r WHERE r.build = w.build AND r.destination_name = t.name))),
-        array_agg(t.destination))
+        array_agg(t.destination) FILTER (WHERE NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_schedule s
+            JOIN {{p}}outbox_declared_schedule d ON d.name = s.name
+            JOIN {{p}}outbox_runs_at r ON {{p}}outbox_pattern_takes(r.type_pattern, d.message_type)
+            WHERE s.awaited_message_id = p_message AND r.role <> 'retired')))
     INTO awaited
     FROM {{p}}outbox_destination t
     WHERE (m.destinations >> t.destination) & 1 = 1;
