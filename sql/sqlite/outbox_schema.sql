@@ -1797,8 +1797,14 @@ SELECT DISTINCT a.name
 FROM billing_outbox_schedule_awaited a
 CROSS JOIN billing_outbox_lane l ON l.destination = a.destination AND l.aggregate_id = a.aggregate_id
 WHERE l.head_sequence <= a.aggregate_sequence AND l.state <> 'X' AND l.error_code IS NOT 'COPY_HELD'
-    AND (a.is_served OR NOT EXISTS (
-        SELECT 1 FROM billing_outbox_schedule_awaited o WHERE o.name = a.name AND o.is_served));
+    AND (a.is_served OR NOT (
+        EXISTS (SELECT 1 FROM billing_outbox_schedule_awaited o WHERE o.name = a.name AND o.is_served)
+        OR EXISTS (
+            SELECT 1
+            FROM billing_outbox_declared_schedule d
+            JOIN billing_outbox_runs_at r ON r.type_pattern = d.message_type OR (substr(r.type_pattern, -1) = '*'
+                AND substr(d.message_type, 1, length(r.type_pattern) - 1) || '*' = r.type_pattern)
+            WHERE d.name = a.name AND r.role <> 'retired')));
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,

@@ -61,16 +61,17 @@ trilha_status trilha_handler_inbox_follow(const trilha_declaration *declaration,
   trilha_status status = refuse_taken_along(history, item, err);
   if (status != TRILHA_OK || move == NULL) return status;
   const trilha_move_step *own = trilha_move_step_named(move, item->name), *left = NULL;
+  bool is_needed = false;
   for (const trilha_move_step *step = move->steps; status == TRILHA_OK && step != own; step = step->next) {
     const trilha_text inbox = inbox_at(history, item->type_pattern, step->name);
     if (inbox.size == 0 || trilha_text_equal(inbox, item->inbox) || !runs_at(placement, step->name)) continue;
-    const bool is_reachable = trilha_lines_have(item->other_inboxes, inbox);
-    placement->former_inbox = is_reachable ? inbox : (trilha_text){0};
-    if (!is_reachable && (step->has_work || (!own->has_begun && step->number == own->number - 1))) left = step;
+    placement->former_inbox = trilha_lines_have(item->other_inboxes, inbox) ? inbox : (trilha_text){0};
+    left = step;
+    is_needed |= step->has_work || !own->has_begun;
     if ((own->is_new || !own->has_begun) && (step->has_work || step->number == own->number - 1))
       status = refuse_split(declaration, item, step->name, err);
   }
-  if (status != TRILHA_OK || left == NULL) return status;
+  if (status != TRILHA_OK || !is_needed || placement->former_inbox.size > 0) return status;
   return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_INBOX_CHANGED",
                           "%.*s moves from the module '%.*s', whose inbox it must also write. That needs both modules "
                           "in this process and in one database, without an ordered inbox. Otherwise stop producing "
