@@ -37,13 +37,6 @@ static bool must_compare(const trilha_relay_worker *w, const trilha_outbox_histo
   return w->relay->names_ledger && !w->erasures.compared;
 }
 
-void trilha_relay_note_server(trilha_relay_worker *worker, int64_t server_us) {
-  trilha_outbox_history history;
-  if (worker->erasures.due || worker->erasures.server_us == server_us) return;
-  worker->erasures.due = read_history(worker, &history, NULL) != TRILHA_OK || history.unrecorded_move ||
-                         (history.unchecked && !history.has_messages) || must_compare(worker, &history);
-}
-
 bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group) {
   trilha_relay_erasures *e = &worker->erasures;
   if (e->knows_server && e->server_us == group->leases->server_us && !e->in_copy)
@@ -79,14 +72,16 @@ static trilha_status note_empty(trilha_relay_worker *worker, trilha_outbox_histo
   return trilha_statement_on_outbox(worker->store, trilha_sql_history_ledger_checked(&params), err);
 }
 
-trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) {
+trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, bool has_lanes, trilha_error *err) {
   trilha_outbox_history history;
   trilha_status status = read_history(worker, &history, err);
   const trilha_sql_history_record_move_params move = {.addresses = trilha_outbox_addresses(worker->store)};
   if (status == TRILHA_OK && history.unrecorded_move)
     status = trilha_statement_on_outbox(worker->store, trilha_sql_history_record_move(&move), err);
   if (status == TRILHA_OK && history.unchecked && !history.has_messages) status = note_empty(worker, &history, err);
-  if (status == TRILHA_OK && must_compare(worker, &history)) status = compare(worker, &history, err);
-  if (status == TRILHA_OK) worker->erasures.due = false;
+  const bool compares = status == TRILHA_OK && must_compare(worker, &history);
+  worker->erasures.awaits_lanes = compares && has_lanes;
+  if (compares && !has_lanes) status = compare(worker, &history, err);
+  if (status == TRILHA_OK) worker->erasures.due = worker->erasures.awaits_lanes;
   return status;
 }

@@ -121,7 +121,7 @@ static void beat(trilha_relay_worker *worker) {
   atomic_store(&relay->unheard, false);
   atomic_store(&relay->beat_logged, false);
   atomic_store(&relay->busy_beats, 0);
-  trilha_relay_note_server(worker, answer.server_us); /* an idle relay gets no lease */
+  worker->erasures.due |= answer.server_us != worker->erasures.server_us; /* an idle relay gets no lease */
   declare(relay, store);
   trilha_relay_store_hung_calls(relay, store);
   trilha_relay_follow_builds(relay, store, answer.builds, said.steady);

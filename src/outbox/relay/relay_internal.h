@@ -342,6 +342,7 @@ typedef struct trilha_relay_erasures { /* erasures.c */
   bool in_copy;                        /* the database had inherited messages at that time */
   int64_t server_us;
   char epoch[TRILHA_EPOCH_SIZE]; /* in which it last compared the ledger */
+  bool awaits_lanes;             /* it is `due` to apply the ledger, which must wait until the worker has no lane */
 } trilha_relay_erasures;
 
 struct trilha_relay_worker {
@@ -516,15 +517,14 @@ trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) T
 trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker);
 
 /* erasures.c */
-/* After a heartbeat. Only a change that needs work makes the worker's `erasures` due, and so waits for its calls. */
-void trilha_relay_note_server(trilha_relay_worker *worker, int64_t server_us);
 /* Whether what the group has read may be sent. If not, the worker's `erasures` are due. Marks what a copy inherited. */
 bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group);
 static inline bool trilha_relay_is_inherited(const trilha_sending *lane, size_t at) {
   return lane->group->inherited_until_us != 0 && lane->messages[at].created_at_us <= lane->group->inherited_until_us;
 }
-/* When they are due, and the worker holds no lane. */
-trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+/* When they are due. A move is recorded at once; the ledger is compared only once the worker has no lanes. */
+trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, bool has_lanes,
+                                          trilha_error *err) TRILHA_MUST_USE;
 
 /* presence.c */
 /* Says in the outbox that the relay is there, when it is time; by then the worker's store is open. */

@@ -342,7 +342,7 @@ static trilha_status open_store(trilha_relay_worker *w, trilha_error *err) {
 }
 
 static bool may_apply_erasures(const trilha_relay_worker *w) {
-  return w->erasures.due && sum_of(w, false) == 0;
+  return w->erasures.due && (!w->erasures.awaits_lanes || sum_of(w, false) == 0);
 }
 
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
@@ -354,7 +354,8 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     if (status == TRILHA_OK) status = trilha_relay_start_worker(w, &own);
     if (status == TRILHA_OK) trilha_relay_take_over(w);
     if (status == TRILHA_OK) trilha_relay_beat(w);
-    if (status == TRILHA_OK && may_apply_erasures(w)) status = trilha_relay_apply_erasures(w, &own);
+    if (status == TRILHA_OK && may_apply_erasures(w))
+      status = trilha_relay_apply_erasures(w, sum_of(w, false) > 0, &own);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
     if (status == TRILHA_OK) trilha_relay_worker_passed(w);
     /* Not before its lanes are given back: a declaration takes a leased lane for a delivery, and then ignores `from`.

@@ -28,10 +28,12 @@ const NO_OUTBOX =
   "; if the outbox is missing from this transaction's database, create it with bus.installOutbox(), or give OutboxModule that url";
 
 /** By the code of a library that refuses a statement itself. */
-const ENDED = new Map<unknown, string>([
-  ['TRANSACTION_CLOSED', 'the transaction has ended'],
-  ['P2028', "Prisma's transaction has ended, timed out or could not start (P2028)"],
-]);
+const ENDED = new Map<unknown, string>(
+  Object.entries({
+    TRANSACTION_CLOSED: 'the transaction has ended',
+    P2028: "Prisma's transaction has ended, timed out or could not start (P2028)",
+  }),
+);
 
 const matches = (pattern: string, text: string): boolean => new RegExp(pattern).test(text);
 
