@@ -1030,8 +1030,8 @@ BEGIN
     FROM jsonb_to_recordset(p_declaration -> 'schedules')
         s (name text, cron text, time_zone text, type text, destinations text)
     ON CONFLICT DO NOTHING;
-    -- A relay of release 0.8.0 that was taken for ended repeats its declaration, without p_steps. It may have missed its
-    -- handler's move, and must not bring the former route back.
+    -- A relay of release 0.8.0 that was taken for ended repeats its declaration, without p_steps. It may have missed
+    -- its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
     SET move = m.move
     FROM {{p}}outbox_move m
