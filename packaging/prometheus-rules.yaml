@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The oldest message of {{ $labels.source }} for {{ $labels.destination }} is {{ $value }} s old
-          description: trilha worker list shows the workers; trilha outbox lanes shows the blocked lanes.
+          description: trilha status shows the workers and their limits; trilha outbox lanes shows the blocked lanes.
       - alert: TrilhaOutboxLaneDead
         expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (trilha_outbox_lanes_dead > 0)
         for: 15m

@@ -851,6 +851,9 @@ CREATE FUNCTION billing.outbox_quotas() RETURNS TABLE(destination text, quota bi
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_rate_charge(p_destination smallint, p_limits jsonb, p_tenant text, p_throttled boolean, p_lanes bigint) RETURNS void
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_rate_refund(p_destination text, p_tenant text, p_claimed timestamp with time zone) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_rate_room(p_limits jsonb, p_tenant text, p_throttled boolean, p_at timestamp with time zone) RETURNS bigint
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_receipt_add(p_message uuid, p_destination text, p_fact text, p_revision bigint, p_operation text, p_stated_at timestamp with time zone, p_source text, p_user text, p_note text) RETURNS boolean
@@ -1136,6 +1139,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_limits_room(jsonb, boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_rate_room(jsonb, text, boolean, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_rate_charge(smallint, jsonb, text, boolean, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_rate_refund(text, text, timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_set_limits(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_limits()', 'relay,operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_handler_place', '', 'SELECT', ''),

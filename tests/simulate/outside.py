@@ -30,6 +30,7 @@ class Outside:
         self.model, self.inbox, self.lock = model, inbox, threading.RLock()
         self.handlers, self.receiver, self.ordered_by = {}, None, {}
         self.secret, self.errors, self.generation = b"s" * 32, [], 0
+        self.on_request = None  # is called for each request of a running process, outside the lock
         self.servers = [Server(("127.0.0.1", 0), each) for each in (self.handler_protocol(), self.webhook_protocol())]
         for server in self.servers:
             threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
@@ -152,6 +153,8 @@ class Outside:
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 if len(body) < int(self.headers["Content-Length"]):
                     raise ConnectionResetError
+                if outside.on_request and int(self.path[1:]) == outside.generation:
+                    outside.on_request()
                 status, text = outside.guarded(self.path[1:], outside.receive, self.headers, body, otherwise=(503, ""))
                 self.send_response(status)
                 if status == 429:

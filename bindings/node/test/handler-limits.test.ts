@@ -87,6 +87,14 @@ test('invalid or conflicting values stop the start, and name the handler', async
   await refused([mail({})], /limits names 'mial'/, { limits: { mial: { concurrency: 1 } } });
 });
 
+test('a start that is refused for its limits moves no route', async (t) => {
+  const { start, routes } = await openOutbox(t);
+  await (await start([['Mail', 'placed', 'mail']])).stop();
+  const renamed: Method = ['Mail', 'placed', 'email', { formerly: 'mail', initialBackoffMs: HOUR_MS }];
+  await assert.rejects(start([renamed]), /'email' .* below its initial backoff/);
+  assert.equal(await routes(), 'placed mail');
+});
+
 test("the level 'info' logs each enqueue and delivery", async (t) => {
   const { start, logged } = await openOutbox(t);
   const app = await start([BILLING], { logLevel: 'info' });

@@ -234,7 +234,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_new(p_addresses jsonb) RETURNS
     JOIN pg_database d ON d.oid = a.database_id AND d.datname = current_database()
 $$;
 
--- source: outbox/outbox_claim 762971be41c37e66d8df276f1fd8d86d1e5572699936d4f38e7a64871f048f03
+-- source: outbox/outbox_claim 4e87fd2ff7b12966c6d8450f4ce4542144773c4a3c9ed0ae94ebc2fdaa3c7263
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after
 -- p_after: each gives up to its share, until there are p_limit. The claim obeys dispatch_held and the breaker.
@@ -458,6 +458,10 @@ BEGIN
             FOR UPDATE SKIP LOCKED) p;
         IF any_expired THEN
             rows_at := '{}';
+        ELSIF cut_short AND p_limits ? 'rate' THEN -- other lanes would always take the suspect's room
+            any_suspect := true;
+            rows_at := '{}';
+            left_over := 0;
         ELSIF cut_short THEN
             any_suspect := true;
             rows_at := ARRAY(
@@ -1594,6 +1598,25 @@ BEGIN
     ON CONFLICT ON CONSTRAINT outbox_rate_pkey DO UPDATE
     SET claimed_at = greatest(r.claimed_at, begun), messages = r.messages + p_lanes;
 END
+$$;
+
+-- source: outbox/outbox_rate_refund e55bd67340c7a27a79df2d1a0fc9499fb70c31aa686869cb7e67543299018ba0
+
+-- Takes back the count of one lease, which began at p_claimed. Its slot is the first with a claim since then.
+-- Locks that slot. Index: outbox_rate_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_rate_refund(p_destination text, p_tenant text, p_claimed timestamptz)
+    RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_rate r
+    SET messages = r.messages - 1
+    WHERE (r.destination_name, r.tenant_id, r.expires_at, r.throttled) = (
+        SELECT s.destination_name, s.tenant_id, s.expires_at, s.throttled
+        FROM {{p}}outbox_rate s
+        WHERE s.destination_name = p_destination COLLATE "C"
+            AND s.tenant_id = p_tenant COLLATE "C"
+            AND s.claimed_at >= p_claimed
+        ORDER BY s.claimed_at
+        LIMIT 1)
 $$;
 
 -- source: outbox/outbox_rate_room f7f819a84555814bff6c7624fd0c439eb51d01abbee3845934ed05164b4b1cb8

@@ -97,6 +97,13 @@ ORDER BY h.name COLLATE "C", h.type_pattern COLLATE "C", h.place COLLATE "C" NUL
 /* acknowledges nothing */
 SELECT FROM {{p}}outbox_worker_set_limits($1::text, $2::text::jsonb);
 
+-- name: rate_refund
+-- statement: writes_unsynced
+-- params: destination text, tenant text, claimed_us int
+-- The routine's file names its locks and index.
+/* acknowledges nothing */
+SELECT FROM {{p}}outbox_rate_refund($1::text, $2::text, 'epoch'::timestamptz + $3::int8 * interval '1 us');
+
 -- name: destination_limits
 -- statement: reads
 -- row: destination text, workers text, timeout_ms int, attempts_max int, retry_ms int, backoff_ms int,

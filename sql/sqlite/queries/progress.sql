@@ -190,6 +190,17 @@ ORDER BY h.name, h.type_pattern, h.place, h.is_retired;
 -- Needs the write transaction. Index: the primary key.
 UPDATE {{p}}outbox_worker SET limits = ?2 WHERE worker = ?1;
 
+-- name: rate_refund
+-- Needs the write transaction. Index: the primary key. The rule is that of PostgreSQL's outbox_rate_refund.
+UPDATE {{p}}outbox_rate
+SET messages = messages - 1
+WHERE (destination_name, tenant_id, expires_us, throttled) = (
+    SELECT destination_name, tenant_id, expires_us, throttled
+    FROM {{p}}outbox_rate
+    WHERE destination_name = ?1 AND tenant_id = ?2 AND claimed_us >= ?3
+    ORDER BY claimed_us
+    LIMIT 1);
+
 -- name: destination_limits
 -- No locks. The rule is that of PostgreSQL's outbox_limits.
 SELECT x.name, x.workers, json_extract(x.limits, '$.timeout_ms'), json_extract(x.limits, '$.attempts_max'),

@@ -10,18 +10,17 @@
 
 enum { TIMEOUT_MS = 30000, LEASE_BEYOND_TIMEOUT_MS = 20000, PURGE_INTERVAL_MS = 3600000 };
 
-#define LIMITS                                                                                            \
-  "limits limits.name limits.place limits.runsAt limits.timeoutMs limits.maxAttempts limits.retryForMs "  \
-  "limits.initialBackoffMs limits.maxBackoffMs limits.concurrency limits.rateLimit limits.rateLimit.max " \
+#define ARGUMENTS                                                                                            \
+  TRILHA_JOB_OUTBOX                                                                                          \
+  "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight " \
+  "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "        \
+  "restart build deliversElsewhere " TRILHA_JOB_RETENTION                                                    \
+  "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES         \
+  "limits limits.name limits.place limits.runsAt limits.timeoutMs limits.maxAttempts limits.retryForMs "     \
+  "limits.initialBackoffMs limits.maxBackoffMs limits.concurrency limits.rateLimit limits.rateLimit.max "    \
   "limits.rateLimit.periodMs limits.rateLimit.perTenant"
 
-static const trilha_job_kind OPTIONS = {
-    "a relay",
-    .arguments = TRILHA_JOB_OUTBOX
-    "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
-    "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
-    "restart build deliversElsewhere " TRILHA_JOB_RETENTION
-    "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES LIMITS};
+static const trilha_job_kind OPTIONS = {"a relay", .arguments = ARGUMENTS};
 
 /* No restart can repair these, so they are refused at once. */
 static trilha_status check_location(const char *name, const char *url, const char *schema, trilha_error *err) {
@@ -111,19 +110,25 @@ static trilha_status make_transports(trilha_hosted *h, unsigned lease_ms, trilha
   return status;
 }
 
-static trilha_status limit_in_flight(trilha_hosted *h, trilha_error *err) {
+static size_t place_of(const trilha_transport *transports, size_t count, trilha_text destination) {
+  size_t at = 0;
+  while (at < count && !trilha_text_equal(transports[at].destination, destination)) at++;
+  return at;
+}
+
+static trilha_status limit_in_flight(trilha_job *job, trilha_transport *transports, size_t transport_count,
+                                     trilha_error *err) {
   size_t count;
-  const trilha_text *pairs = trilha_job_tuples(&h->job, "maxInFlight", 2, &count);
+  const trilha_text *pairs = trilha_job_tuples(job, "maxInFlight", 2, &count);
   for (size_t i = 0; i + 1 < count; i += 2) {
-    const unsigned lanes = trilha_job_unsigned_item(&h->job, "maxInFlight", pairs[i + 1]);
-    size_t at = 0;
-    while (at < h->transport_count && !trilha_text_equal(h->transports[at].destination, pairs[i])) at++;
-    if (at == h->transport_count)
+    const unsigned lanes = trilha_job_unsigned_item(job, "maxInFlight", pairs[i + 1]);
+    const size_t at = place_of(transports, transport_count, pairs[i]);
+    if (at == transport_count)
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID",
                               "maxInFlight names '%s', which is not among the destinations", pairs[i].data);
-    h->transports[at].max_in_flight = lanes;
+    transports[at].max_in_flight = lanes;
   }
-  return trilha_error_copy(err, &h->job.invalid);
+  return trilha_error_copy(err, &job->invalid);
 }
 
 /* -1 for what is given and is no positive integer, so that the refusal names the handler. */
@@ -154,7 +159,12 @@ static trilha_limited_handler read_handler(trilha_job *item) {
   return h;
 }
 
-static trilha_status read_handlers(trilha_job *job, trilha_relay_limits *all, trilha_error *err) {
+static trilha_status read_limits(trilha_job *job, trilha_relay_limits *all, trilha_error *err) {
+  trilha_purge_options retention = {0};
+  const bool purges = trilha_job_retention(job, &retention);
+  *all = (trilha_relay_limits){.keeps_lease = trilha_job_unsigned(job, "leaseMs") != 0,
+                               .inbox_retention_ms = purges ? retention.inbox_ms : 0,
+                               .restore_window_ms = retention.restore_ms};
   trilha_job *items = trilha_job_items(job, "limits", &all->count);
   trilha_limited_handler *handlers = trilha_arena_array(&job->arena, all->count + 1, sizeof *handlers);
   if (handlers == NULL) return trilha_error_no_memory(err);
@@ -167,22 +177,33 @@ static trilha_status read_handlers(trilha_job *job, trilha_relay_limits *all, tr
 }
 
 static trilha_status set_limits(trilha_hosted *h, trilha_error *err) {
-  trilha_relay_limits all = {.keeps_lease = trilha_job_unsigned(&h->job, "leaseMs") != 0,
-                             .inbox_retention_ms = h->purges ? h->retention.inbox_ms : 0,
-                             .restore_window_ms = h->retention.restore_ms};
-  const trilha_status status = read_handlers(&h->job, &all, err);
+  trilha_relay_limits all;
+  const trilha_status status = read_limits(&h->job, &all, err);
   return status == TRILHA_OK ? trilha_relay_set_limits(h->relay, &all, err) : status;
 }
 
 /* Lets a host refuse its start before its declaration changes any route. */
 static trilha_status check_limits(trilha_job *job, trilha_error *error) {
-  trilha_relay_limits all = {0};
-  const trilha_status status = read_handlers(job, &all, error);
-  return status == TRILHA_OK ? trilha_relay_check_limits(&all, error) : status;
+  trilha_relay_options options = read_options(job);
+  trilha_relay_limits all;
+  trilha_status status = read_limits(job, &all, error);
+  if (status != TRILHA_OK) return status;
+  trilha_transport *transports = trilha_arena_array(&job->arena, all.count + 1, sizeof *transports);
+  if (transports == NULL) return trilha_error_no_memory(error);
+  size_t count = 0;
+  for (size_t i = 0; i <= all.count; i++) {
+    const trilha_text name = i < all.count ? all.handlers[i].name : trilha_job_text(job, "busDestination");
+    if (name.data != NULL && place_of(transports, count, name) == count)
+      transports[count++] = trilha_relay_unused_transport(name, 0);
+  }
+  options.transports = transports;
+  options.transport_count = count;
+  status = limit_in_flight(job, transports, count, error);
+  return status == TRILHA_OK && count > 0 ? trilha_relay_check_limits(&options, &all, error) : status;
 }
 
 const trilha_job_kind trilha_relay_jobs[] = {
-    {"checkLimits", check_limits, .arguments = LIMITS, .without_log = true},
+    {"checkLimits", check_limits, .arguments = ARGUMENTS, .without_log = true},
     {0},
 };
 
@@ -205,7 +226,7 @@ static trilha_status configure(trilha_hosted *h, trilha_error *err) {
     status = check_location("url", h->outbox.url, h->outbox.schema, err);
   if (status == TRILHA_OK && h->purges) status = check_location("retention.url", h->purge_url, h->outbox.schema, err);
   if (status == TRILHA_OK) status = make_transports(h, options.lease_ms, err);
-  if (status == TRILHA_OK) status = limit_in_flight(h, err);
+  if (status == TRILHA_OK) status = limit_in_flight(job, h->transports, h->transport_count, err);
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_hosted_read_ledger(h, &options.ledger, err);
   options.transports = h->transports;
   options.transport_count = h->transport_count;

@@ -7,6 +7,8 @@
 #include "base/fault.h"
 #include "relay/relay_internal.h"
 
+enum { QUEUE_LOOK_MS = 5 }; /* nothing tells the worker that a handler has begun its call */
+
 /* --- a group ----------------------------------------------------------------------------------------------- */
 
 static void free_group(trilha_relay_group *group) {
@@ -129,8 +131,11 @@ static void plan_next(trilha_relay_round *round, size_t lanes, trilha_text after
   if (plan.rest_until_ns != 0) trilha_watch_skip_question(&round->watch, plan.rest_until_ns);
   trilha_claim_schedule_postpone_usual(&round->schedule, trilha_watch_recheck(&round->watch).monotonic_ns);
   if (plan.known_only) trilha_claim_schedule_wake_usual(&round->schedule, plan.rest_until_ns);
-  if (plan.partial)
-    trilha_claim_schedule_wake_usual(&round->schedule, trilha_relay_floors_next(&round->floors).monotonic_ns);
+  if (!plan.partial) return;
+  /* A claim without room visits no tenant, so a full look that is due stays due. */
+  const int64_t full_look_ns = trilha_relay_floors_next(&round->floors).monotonic_ns;
+  const int64_t soonest_ns = trilha_relay_is_limited(round) ? trilha_deadline_in_ms(plan.pause_ms).monotonic_ns : 0;
+  trilha_claim_schedule_wake_usual(&round->schedule, full_look_ns > soonest_ns ? full_look_ns : soonest_ns);
 }
 
 static void note_quota(trilha_relay *relay, unsigned quota) {
@@ -182,6 +187,7 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
                                        .group = group,
                                        .lease = &group->leases[i],
                                        .lease_end = end,
+                                       .claimed_us = group->leases[i].until_us - asked->lease_ms * 1000,
                                        .probe = round->gate.probe,
                                        .isolated = asked->suspect != 0,
                                        .outage_since_us = round->gate.outage_since_us};
@@ -274,12 +280,16 @@ static void enter_group(trilha_relay_round *round, trilha_relay_group *group, bo
 static size_t room_in(trilha_relay_round *round) {
   const trilha_transport *transport = round->transport;
   size_t room = trilha_relay_window_room(round);
-  if (room == 0 || transport->capacity == NULL) return room;
+  if (room == 0) return 0;
   int64_t again_ms = 0;
-  size_t most = transport->capacity(transport->user, &again_ms);
+  size_t most = transport->capacity == NULL ? SIZE_MAX : transport->capacity(transport->user, &again_ms);
   round->wide = most >= TRILHA_RELAY_WIDE_CAPACITY && most != SIZE_MAX; /* which only means "not held" */
   round->in_process = round->worker->relay->hosted && most != SIZE_MAX; /* its webhooks report no limit */
   most = most > round->waiting.count ? most - round->waiting.count : 0;
+  if (most > 0 && trilha_relay_queues_under_rate(round)) {
+    most = 0;
+    again_ms = QUEUE_LOOK_MS;
+  }
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;
     trilha_watch_arm(&round->watch, 0, scan);

@@ -6,14 +6,15 @@
 #include "relay/relay_internal.h"
 #include "store/operator.h"
 
-/* The leases may be of any destination, so the outbox's backoff applies. */
+/* The leases may be of any destination, so the outbox's backoff applies, and a message rests up to the highest limit.
+ */
 trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, const char *dead_owner, int64_t *ret_lanes,
                                          trilha_error *err) {
   const trilha_relay_options *o = &worker->relay->options;
   const trilha_sql_count_crashes_params params = {.dead_worker = trilha_text_of(dead_owner),
                                                   .backoff_ms = o->backoff_ms,
                                                   .backoff_max_ms = o->backoff_max_ms,
-                                                  .crashes_max = o->attempts_max};
+                                                  .crashes_max = trilha_relay_longest_of(worker->relay).crashes_max};
   return trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_into(&params, ret_lanes), err);
 }
 

@@ -4,8 +4,8 @@
  * name, so its handlers must agree on them. The claim enforces concurrency and rate.
  *
  * During a rename, a name's handlers also run at a former destination. If no other name of this build lives there, it
- * takes their settings, and both destinations count towards one concurrency and one rate. Otherwise it keeps the
- * settings of its own name, whose messages another name's limit must not delay. */
+ * takes their settings, and both destinations count towards one concurrency and one rate. Otherwise it has the settings
+ * of its own name, or else the outbox's, because one name's limit must not delay another name's messages. */
 #include "relay/limits.h"
 
 #include <stddef.h>
@@ -94,7 +94,7 @@ static trilha_status check_agreement(const trilha_limited_handler *a, const tril
   return TRILHA_OK;
 }
 
-trilha_status trilha_relay_check_limits(const trilha_relay_limits *all, trilha_error *err) {
+static trilha_status check_handlers(const trilha_relay_limits *all, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < all->count; i++) status = check_values(&all->handlers[i], err);
   for (size_t i = 0; status == TRILHA_OK && i < all->count * all->count; i++) {
@@ -125,19 +125,18 @@ static bool runs_at(const trilha_limited_handler *h, trilha_text destination) {
   return trilha_text_equal(h->name, destination);
 }
 
-static bool limits_pace(const trilha_limited_handler *h) {
-  return h->limits.concurrency != 0 || h->limits.rate != 0;
-}
-
-/* A handler of the name whose settings the destination takes, or NULL. If several names have left it, a limited one. */
-static const trilha_limited_handler *owner_of(const trilha_relay_limits *all, trilha_text destination) {
-  const trilha_limited_handler *guest = NULL;
-  for (size_t i = 0; i < all->count; i++) {
-    const trilha_limited_handler *h = &all->handlers[i];
-    if (trilha_text_equal(h->name, destination)) return h;
-    if (runs_at(h, destination) && (guest == NULL || (limits_pace(h) && !limits_pace(guest)))) guest = h;
+/* A handler of the name whose settings the destination takes. It may be one without settings, which no code declares.
+ */
+static trilha_limited_handler owner_of(const trilha_relay_limits *all, trilha_text destination) {
+  const trilha_limited_handler *moved = NULL;
+  bool is_shared = false;
+  for (const trilha_limited_handler *h = all->handlers; h < all->handlers + all->count; h++) {
+    if (trilha_text_equal(h->name, destination)) return *h;
+    if (!runs_at(h, destination)) continue;
+    if (moved == NULL) moved = h;
+    is_shared |= !trilha_text_equal(h->name, moved->name);
   }
-  return guest;
+  return moved != NULL && !is_shared ? *moved : (trilha_limited_handler){.name = destination};
 }
 
 static trilha_limits limits_of(const trilha_relay_limits *all, trilha_text name) {
@@ -161,10 +160,9 @@ static trilha_status set_lease(const trilha_relay *relay, const trilha_relay_lim
                                trilha_relay_rules *rules, trilha_error *err) {
   const trilha_relay_options *o = &relay->options;
   const trilha_limited_handler *slowest = NULL;
-  rules->timeout_ms = 0;
   for (const trilha_limited_handler *h = all->handlers; h < all->handlers + all->count; h++) {
     const int64_t timeout_ms = or_else(h->limits.timeout_ms, o->timeout_ms);
-    if (!runs_at(h, destination) || timeout_ms <= rules->timeout_ms) continue;
+    if (!runs_at(h, destination) || (slowest != NULL && timeout_ms <= rules->timeout_ms)) continue;
     rules->timeout_ms = timeout_ms;
     slowest = h;
   }
@@ -242,17 +240,14 @@ static trilha_status describe(const trilha_relay *relay, trilha_relay_rules *rul
 
 static trilha_status derive(trilha_relay *relay, const trilha_relay_limits *all, size_t at, trilha_error *err) {
   const trilha_text destination = relay->transports[at].destination;
-  const trilha_limited_handler *owner = owner_of(all, destination);
+  const trilha_limited_handler owner = owner_of(all, destination);
   trilha_relay_rules *rules = &relay->rules[at];
-  if (owner == NULL) return TRILHA_OK;
-  for (size_t i = at; i-- > 0;) {
-    const trilha_limited_handler *other = owner_of(all, relay->transports[i].destination);
-    if (other != NULL && trilha_text_equal(other->name, owner->name)) rules->first_of_name = i;
-  }
-  rules->own = limits_of(all, owner->name);
+  for (size_t i = at; i-- > 0;)
+    if (trilha_text_equal(owner_of(all, relay->transports[i].destination).name, owner.name)) rules->first_of_name = i;
+  rules->own = limits_of(all, owner.name);
   trilha_status status = set_lease(relay, all, destination, rules, err);
-  if (status == TRILHA_OK) status = set_retries(all, owner, rules, err);
-  return status == TRILHA_OK ? set_concurrency(relay, all, destination, owner, rules, err) : status;
+  if (status == TRILHA_OK) status = set_retries(all, &owner, rules, err);
+  return status == TRILHA_OK ? set_concurrency(relay, all, destination, &owner, rules, err) : status;
 }
 
 void trilha_relay_inherit_rules(trilha_relay *relay) {
@@ -269,20 +264,39 @@ void trilha_relay_inherit_rules(trilha_relay *relay) {
 
 trilha_status trilha_relay_set_limits(trilha_relay *relay, const trilha_relay_limits *limits, trilha_error *err) {
   const size_t count = relay->options.transport_count;
-  trilha_status status = trilha_relay_check_limits(limits, err);
+  trilha_status status = check_handlers(limits, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = derive(relay, limits, i, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (has_own(&relay->rules[i])) status = describe(relay, &relay->rules[i], err);
   return status;
 }
 
+static trilha_status never_send(void *user, const trilha_envelope *envelope, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_INTERNAL, "NEVER_SENT", "a relay that is only checked sends nothing");
+}
+
+trilha_transport trilha_relay_unused_transport(trilha_text destination, unsigned max_in_flight) {
+  return (trilha_transport){destination, never_send, .guarantee = TRILHA_GUARANTEE_DURABLE,
+                            .max_in_flight = max_in_flight};
+}
+
+trilha_status trilha_relay_check_limits(const trilha_relay_options *options, const trilha_relay_limits *limits,
+                                        trilha_error *err) {
+  trilha_relay *relay = NULL;
+  trilha_status status = trilha_relay_new(options, &relay, err);
+  if (status == TRILHA_OK) status = trilha_relay_set_limits(relay, limits, err);
+  trilha_relay_free(relay);
+  return status;
+}
+
 /* --- running ------------------------------------------------------------------------------------------------------ */
 
 trilha_relay_longest trilha_relay_longest_of(const trilha_relay *relay) {
-  trilha_relay_longest longest = {0};
+  trilha_relay_longest longest = {.crashes_max = relay->options.attempts_max};
   for (const trilha_relay_rules *r = relay->rules; r < relay->rules + relay->options.transport_count; r++) {
     if (r->timeout_ms > longest.timeout_ms) longest.timeout_ms = r->timeout_ms;
     if (r->lease_ms > longest.lease_ms) longest.lease_ms = r->lease_ms;
+    if (r->crashes_max > longest.crashes_max) longest.crashes_max = r->crashes_max;
   }
   return longest;
 }
@@ -311,6 +325,25 @@ void trilha_relay_divide_rate(const trilha_relay_round *round, trilha_claim *cla
   if (claim->share == 0 || claim->share > most) claim->share = most;
   for (size_t i = 0; i < claim->share_count; i++)
     if (round->shares[i].lanes > most) round->shares[i].lanes = most;
+}
+
+bool trilha_relay_queues_under_rate(const trilha_relay_round *round) {
+  if (!round->rules->claim.has_rate) return false;
+  bool queues = round->waiting.count > 0;
+  for (const trilha_sending *l = round->calls; l != NULL && !queues; l = l->older_call) queues = l->queued;
+  return queues;
+}
+
+/* A lane that waits for a move or a handler is leased again and again, and would use up a small rate. If the statement
+ * fails, the rate is only lower. */
+void trilha_relay_refund_rate(const trilha_sending *lane) {
+  const trilha_relay_round *round = lane->round;
+  if (!round->rules->claim.has_rate || (lane->begun_ns != 0 && !lane->unhandled)) return;
+  const trilha_sql_rate_refund_params params = {
+      .destination = round->transport->destination,
+      .tenant = round->rules->claim.per_tenant ? lane->lease->tenant_id : TRILHA_TEXT(""),
+      .claimed_us = lane->claimed_us};
+  (void)!trilha_statement_on_outbox(round->worker->store, trilha_sql_rate_refund(&params), NULL);
 }
 
 /* A claim that has visited every tenant begins again at the first, and one that the limit has cut short begins after

@@ -27,7 +27,10 @@ typedef struct trilha_relay_limits {
  * invalid or conflict, and USAGE (WINDOW_INVALID) one whose lease or retries do not fit. */
 trilha_status trilha_relay_set_limits(trilha_relay *relay, const trilha_relay_limits *limits,
                                       trilha_error *err) TRILHA_MUST_USE;
-/* Only the checks of the handlers' values, which need no relay. */
-trilha_status trilha_relay_check_limits(const trilha_relay_limits *limits, trilha_error *err) TRILHA_MUST_USE;
+/* The same checks without a relay, so that a mistake stops a start before it has changed anything. */
+trilha_status trilha_relay_check_limits(const trilha_relay_options *options, const trilha_relay_limits *limits,
+                                        trilha_error *err) TRILHA_MUST_USE;
+/* For the options of that check. */
+trilha_transport trilha_relay_unused_transport(trilha_text destination, unsigned max_in_flight);
 
 #endif

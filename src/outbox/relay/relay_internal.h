@@ -93,6 +93,7 @@ struct trilha_sending {
   trilha_relay_group *group;
   trilha_lane_lease *lease;
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
+  int64_t claimed_us;          /* by the database's clock */
   trilha_outbox_row *messages; /* the run */
   char *texts;                 /* of the messages, owned; NULL: they are in the group */
   trilha_text saved_lease;     /* for outbox_settle_saved, in the group; absent: no save has taken this lease */
@@ -481,11 +482,15 @@ static inline bool trilha_relay_is_limited(const trilha_relay_round *round) {
 /* limits.c */
 void trilha_relay_inherit_rules(trilha_relay *relay);
 typedef struct trilha_relay_longest {
-  int64_t timeout_ms, lease_ms;
+  int64_t timeout_ms, lease_ms, crashes_max;
 } trilha_relay_longest;
 trilha_relay_longest trilha_relay_longest_of(const trilha_relay *relay);
 /* For operators. It writes nothing if no handler has settings. False: it failed. */
 bool trilha_relay_store_limits(const trilha_relay *relay, trilha_outbox_store *store);
+/* Whether a lane of a name with a rate waits for a handler. More such lanes would later start all at once. */
+bool trilha_relay_queues_under_rate(const trilha_relay_round *round);
+/* Call it for a settled lane. If no handler got its message, the lease no longer counts towards the rate. */
+void trilha_relay_refund_rate(const trilha_sending *lane);
 /* Lowers the tenants' shares of a usual claim. */
 void trilha_relay_divide_rate(const trilha_relay_round *round, trilha_claim *claim);
 /* The tenant after which the next usual claim begins, given the store's. */

@@ -194,6 +194,7 @@ static void close_settled(trilha_relay_round *round) {
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished)) {
     trilha_claim_schedule_note_settled(&round->schedule, lane->ticket.paid != TRILHA_PAID_NOTHING, lane->slow, now_ns);
+    trilha_relay_refund_rate(lane);
     trilha_relay_close_lane(lane);
   }
 }

@@ -47,6 +47,7 @@ static size_t capacity(void *user, int64_t *ret_again_ms) {
     if (h->real->read_saved_lane != NULL) h->counted.read_saved_lane = read_saved_lane;
     worker->store->op = &h->counted;
   }
+  h->looks++;
   for (; h->stalls; trilha_clock_sleep_ms(2)) h->has_stalled = true;
   worker->rounds->batching.until_ns = INT64_MAX;
   *ret_again_ms = 0;

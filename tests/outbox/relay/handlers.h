@@ -26,6 +26,7 @@ typedef struct handlers {
   atomic_int begun;
   int ended;
   atomic_int claimed_lanes, saved_reads, settled_lanes, settlements;
+  atomic_int looks;                /* at the capacity, which precedes each claim */
   atomic_int failing_reads;        /* so many reads of a saved lane find the database unreachable */
   atomic_bool stalls, has_stalled; /* the worker waits before its next claim, as for a slow database */
   atomic_bool has_ended;

@@ -1,6 +1,7 @@
 /* relay: a handler's own retries, time limit, concurrency and rate. Periods last an hour, and pass by ageing rows. */
 #include "base/error.h"
 #include "relay/handlers.h"
+#include "relay/sending.h"
 #include "trilha/purge.h"
 
 enum { HOUR_MS = 3600000 };
@@ -218,6 +219,66 @@ static void suspects_and_throttled_tenants_count_towards_the_rate(void **state) 
   assert_int_equal(run_once(h, &received, LIMITS_OF(email)), 2);
 }
 
+static void a_suspect_gets_the_room_of_a_small_rate_before_a_backlog(void **state) {
+  const handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS)};
+  trilha_producer_say(&h->producer, "acme", "crashes");
+  trilha_producer_run(&h->producer, "UPDATE {p}outbox_lane SET attempts = 2, expired_leases = 2");
+  age(h, "outbox_lane", "due", 1);
+  enqueue(h, "nota.emitida", "acme", 5);
+  assert_int_equal(run_once(h, &received, LIMITS_OF(email)), 1);
+  assert_int_equal(handlers_lanes(h, "attempts = 2"), 0);
+}
+
+static void a_message_without_a_handler_uses_up_no_rate(void **state) {
+  handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS)};
+  trilha_producer_say(&h->producer, "acme", "unhandled");
+  h->limits = LIMITS_OF(email);
+  handlers_start(h);
+  (void)handlers_next(h);
+  trilha_sending_set_unhandled(h->calls[0]);
+  handlers_end(h, TRILHA_IO);
+  WAIT_UNTIL(h->begun == 2); /* its next offer */
+  handlers_end(h, TRILHA_OK);
+  WAIT_UNTIL(handlers_lanes(h, "true") == 0);
+  assert_int_equal(trilha_producer_count(&h->producer, "SELECT sum(messages) FROM {p}outbox_rate"), 1);
+}
+
+static void a_rate_hands_out_no_more_while_its_messages_wait_for_a_handler(void **state) {
+  handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS)};
+  enqueue(h, "nota.emitida", "acme", 3);
+  h->limits = LIMITS_OF(email);
+  handlers_start(h);
+  WAIT_UNTIL(h->begun == 1);
+  pass_minutes(h, 61);
+  enqueue(h, "other", "acme", 1);
+  const int looks = h->looks;
+  WAIT_UNTIL(h->begun >= 2 && h->looks > looks + 30);
+  assert_int_equal(h->begun, 2);
+  trilha_sending_set_queued(h->calls[0], false);
+  WAIT_UNTIL(h->begun == 3);
+}
+
+/* An idle tenant's full look is due soon, and no claim without room takes it. */
+static void a_worker_that_waits_for_a_rate_pauses_between_its_claims(void **state) {
+  enum { LOOKS = 60 };
+  handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 3, .period_ms = HOUR_MS)};
+  size_t of_acme = 0;
+  enqueue(h, "nota.emitida", "idle", 1);
+  enqueue(h, "nota.emitida", "acme", 50);
+  h->limits = LIMITS_OF(email);
+  handlers_start(h);
+  accept_calls(h, 3, &of_acme);
+  WAIT_UNTIL(handlers_lanes(h, "true") == 48);
+  const int looks = h->looks;
+  const trilha_deadline soonest = trilha_deadline_in_ms(LOOKS * 3);
+  WAIT_UNTIL(h->looks > looks + LOOKS);
+  assert_true(trilha_deadline_passed(soonest));
+}
+
 static trilha_status keep_limits(void *user, const trilha_destination_limits *row) {
   assert_true(trilha_text_is(row->destination, "everything"));
   *(trilha_destination_limits *)user = *row;
@@ -330,6 +391,16 @@ static void a_name_that_stays_is_not_limited_by_a_handler_that_leaves_it(void **
   assert_int_equal(run_once(h, &received, LIMITS_OF(split)), 11);
 }
 
+static void a_name_that_is_split_takes_the_limits_of_neither_part(void **state) {
+  const handlers *h = *state;
+  const trilha_limited_handler split[] = {
+      {TRILHA_TEXT("second"), .runs_at = FORMER, .runs_at_count = 1, .limits = {.rate = 1, .period_ms = HOUR_MS}},
+      {TRILHA_TEXT("third"), .runs_at = FORMER, .runs_at_count = 1}};
+  enqueue(h, "nota.emitida", "acme", 10);
+  enqueue(h, "other", "beta", 10);
+  assert_int_equal(run_once(h, &received, LIMITS_OF(split)), 11);
+}
+
 /* --- time limits and retries -------------------------------------------------------------------------------------- */
 
 static void a_lease_follows_the_longest_time_limit_of_its_own_name(void **state) {
@@ -422,12 +493,17 @@ int main(void) {
       TEST(tenants_share_a_rate_evenly),
       TEST(each_build_obeys_its_own_rate),
       TEST(suspects_and_throttled_tenants_count_towards_the_rate),
+      TEST(a_suspect_gets_the_room_of_a_small_rate_before_a_backlog),
+      TEST(a_message_without_a_handler_uses_up_no_rate),
+      TEST(a_rate_hands_out_no_more_while_its_messages_wait_for_a_handler),
+      TEST(a_worker_that_waits_for_a_rate_pauses_between_its_claims),
       TEST(operators_see_the_limits_and_the_wait_and_a_reset_ends_it),
       TEST(a_concurrency_counts_other_relays_and_a_killed_one_until_its_leases_end),
       TEST(tenants_take_turns_at_a_serial_name),
       TEST(a_renamed_handler_has_one_rate_at_both_destinations_which_take_turns),
       TEST(a_renamed_serial_handler_stays_serial),
       TEST(a_name_that_stays_is_not_limited_by_a_handler_that_leaves_it),
+      TEST(a_name_that_is_split_takes_the_limits_of_neither_part),
       TEST(a_lease_follows_the_longest_time_limit_of_its_own_name),
       TEST(each_name_has_its_own_attempts_or_time),
       TEST(invalid_and_conflicting_values_name_the_handler),

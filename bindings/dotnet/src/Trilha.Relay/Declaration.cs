@@ -86,7 +86,7 @@ internal sealed class Declaration
                 .ConfigureAwait(false);
         // A mistake must stop the start before the declaration changes a route.
         if (LimitedHandler.AllOf(relay, relay.Destinations.Select(name => host.Destinations[name])) is { } unplaced)
-            RelayHandle.CallWithoutRelay<object?>("checkLimits", new LimitArguments(unplaced));
+            RelayHandle.CallWithoutRelay<object?>("checkLimits", relay with { Limits = unplaced });
         var result = IsNeeded
             ? await OutboxJobs
                 .RunBlocking(() =>

@@ -140,6 +140,7 @@ internal sealed class OutboxRelay(
                 or "HANDLER_AMBIGUOUS"
                 or "HANDLER_INBOX_CHANGED"
                 or "HANDLER_LIMITS"
+                or "WINDOW_INVALID"
                 or "HANDLER_NAME_TAKEN"
                 or "SCHEDULE_NAME_TAKEN"
                 or "BACKFILL_REFUSED"

@@ -4,8 +4,14 @@ import { clearInterval, now, setInterval, sleep, within } from '../foundation/ti
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { type DeclarationResult, type DeclaredSchedule, declareHandlers } from '../relay/declaration.js';
-import { BUILD, type OutboxHandler, type OutboxLocation, type RelayOptions, RunningRelay } from '../relay/relay.js';
-import { limitArguments } from '../relay/relay-limits.js';
+import {
+  BUILD,
+  type OutboxHandler,
+  type OutboxLocation,
+  type RelayOptions,
+  RunningRelay,
+  relayArguments,
+} from '../relay/relay.js';
 import { type Route, expectNoRoute, routeCommand } from '../relay/routes.js';
 import { completeAdvice } from '../session/native.js';
 import type { Session } from '../session/session.js';
@@ -130,7 +136,7 @@ export class OutboxDeclaration {
     const unplaced = withPlacedHandlers(this.#session, options, items);
     if (items.length === 0 && !this.#settings.schedules?.length) return start(unplaced);
     // A limit must name what the code names, and a mistake must stop the start before it retires anything.
-    await this.#session.job('checkLimits', { limits: limitArguments(this.#session, unplaced).limits });
+    await this.#session.job('checkLimits', relayArguments(this.#session, unplaced));
     const startDeclared = (result: DeclarationResult): RunningRelay => {
       const relay = start(this.#placed(options, result));
       const again = (): Promise<Outcome> => this.#attemptAgain(relay);

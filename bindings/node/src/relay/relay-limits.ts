@@ -14,7 +14,7 @@ const INHERITED_LEASE_MAX_MS = 15 * 60_000;
 
 /** A message that waits for this limit uses no attempt, and keeps its order. */
 export interface RateLimit {
-  /** The most messages that start in any period, counting all replicas. Retries count too. */
+  /** The most messages that are claimed in any period, counting all replicas. Retries count too. */
   max: number;
   /** The length of the period. */
   periodMs: number;
@@ -28,7 +28,7 @@ export interface HandlerLimits {
   timeoutMs?: number;
   /** Attempts before a message becomes a dead letter. */
   maxAttempts?: number;
-  /** How long a message is retried before it becomes a dead letter, in place of `maxAttempts`. */
+  /** How long a message is retried before it becomes a dead letter, in place of `maxAttempts`. Waits count too. */
   retryForMs?: number;
   /** The longest first pause after a failure; it doubles with each attempt. */
   initialBackoffMs?: number;

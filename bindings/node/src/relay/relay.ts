@@ -191,6 +191,42 @@ export async function installOutbox(session: Session, options: InstallOutboxOpti
 
 const keyOf = ({ url, schema }: OutboxLocation): string => JSON.stringify([url, schema]);
 
+/** @internal The members that this package reads too. */
+export interface RelayArguments extends OutboxLocation {
+  url: string;
+  destinations: string[];
+  timeoutMs: number;
+}
+
+/** @internal Checks a relay's options, and returns them as the library reads them. */
+export function relayArguments(session: Session, options: RelayOptions): RelayArguments {
+  refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
+  for (const [destination, handler] of Object.entries(options.handlers ?? {})) {
+    if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
+  }
+  refuseIgnoredValues('startRelay', options);
+  if (options.busDestination && !session.hasLog) {
+    const message = 'busDestination needs the event log: remove eventLog: false';
+    throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
+  }
+  const { retryDelayMs } = session.test;
+  const flat = {
+    ...options,
+    ...limitArguments(session, options),
+    ...(retryDelayMs === undefined ? {} : { initialBackoffMs: retryDelayMs, maxBackoffMs: retryDelayMs }),
+    url: outboxUrl(session, options),
+    handlers: undefined,
+    destinations: Object.keys(options.handlers ?? {}),
+    timeoutsMs: undefined,
+    maxInFlight: Object.entries(options.maxInFlight ?? {}).flat(),
+    restart: options.restart ?? false,
+    retention: retentionArgument(options.retention),
+    erasures: session.erasures(),
+    build: (options as { [BUILD]?: string })[BUILD],
+  };
+  return flat;
+}
+
 /** @internal */
 export class RunningRelay extends RunningWorker implements Relay {
   readonly #session: Session;
@@ -200,33 +236,8 @@ export class RunningRelay extends RunningWorker implements Relay {
 
   /** `others` are the bus's running workers. */
   constructor(session: Session, options: RelayOptions, others: RunningWorker[]) {
-    refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
+    const flat = relayArguments(session, options);
     const handlers = new Map(Object.entries(options.handlers ?? {}));
-    for (const [destination, handler] of handlers) {
-      if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
-    }
-    refuseIgnoredValues('startRelay', options);
-    if (options.busDestination && !session.hasLog) {
-      const message = 'busDestination needs the event log: remove eventLog: false';
-      throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
-    }
-    const { limits, timeoutMs } = limitArguments(session, options);
-    const { retryDelayMs } = session.test;
-    const flat = {
-      ...options,
-      ...(retryDelayMs === undefined ? {} : { initialBackoffMs: retryDelayMs, maxBackoffMs: retryDelayMs }),
-      url: outboxUrl(session, options),
-      handlers: undefined,
-      destinations: [...handlers.keys()],
-      timeoutMs,
-      limits,
-      timeoutsMs: undefined,
-      maxInFlight: Object.entries(options.maxInFlight ?? {}).flat(),
-      restart: options.restart ?? false,
-      retention: retentionArgument(options.retention),
-      erasures: session.erasures(),
-      build: (options as { [BUILD]?: string })[BUILD],
-    };
     const json = toJobJson(flat);
     const outboxKey = keyOf(flat);
     const siblings = others
@@ -243,7 +254,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       return {
         handler: ofType?.handler ?? handler,
         value: envelope,
-        timeoutMs: (ofType ? ofType.timeoutMs : timeoutOf(options, envelope.destination)) ?? timeoutMs,
+        timeoutMs: (ofType ? ofType.timeoutMs : timeoutOf(options, envelope.destination)) ?? flat.timeoutMs,
         attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
         outboxKey,

@@ -222,6 +222,10 @@ BEGIN
             FOR UPDATE SKIP LOCKED) p;
         IF any_expired THEN
             rows_at := '{}';
+        ELSIF cut_short AND p_limits ? 'rate' THEN -- other lanes would always take the suspect's room
+            any_suspect := true;
+            rows_at := '{}';
+            left_over := 0;
         ELSIF cut_short THEN
             any_suspect := true;
             rows_at := ARRAY(

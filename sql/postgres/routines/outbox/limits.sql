@@ -79,6 +79,23 @@ BEGIN
 END
 $$;
 
+-- Takes back the count of one lease, which began at p_claimed. Its slot is the first with a claim since then.
+-- Locks that slot. Index: outbox_rate_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_rate_refund(p_destination text, p_tenant text, p_claimed timestamptz)
+    RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_rate r
+    SET messages = r.messages - 1
+    WHERE (r.destination_name, r.tenant_id, r.expires_at, r.throttled) = (
+        SELECT s.destination_name, s.tenant_id, s.expires_at, s.throttled
+        FROM {{p}}outbox_rate s
+        WHERE s.destination_name = p_destination COLLATE "C"
+            AND s.tenant_id = p_tenant COLLATE "C"
+            AND s.claimed_at >= p_claimed
+        ORDER BY s.claimed_at
+        LIMIT 1)
+$$;
+
 -- Records the settings that a worker's handlers have of their own. Writes the worker's row.
 CREATE OR REPLACE FUNCTION {{p}}outbox_worker_set_limits(p_worker text, p_limits jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$

@@ -78,6 +78,7 @@ static trilha_status check_count(const trilha_part *part, trilha_error *error) {
                           TRILHA_OUTBOX_DESTINATIONS_MAX);
 }
 
+/* Without a relay, it only checks them. */
 static trilha_status set_limits(const trilha_part *part, trilha_relay *relay, const trilha_relay_options *options,
                                 const trilha_text *names, trilha_error *error) {
   const trilha_config_destination *d = part->spec.item;
@@ -90,25 +91,17 @@ static trilha_status set_limits(const trilha_part *part, trilha_relay *relay, co
                  trilha_node_number(d->rate_limit, "period_ms"), trilha_node_flag(d->rate_limit, "per_tenant")}};
   const trilha_relay_limits limits = {&handler, 1, .inbox_retention_ms = options->inbox_retention_ms,
                                       .restore_window_ms = options->restore_window_ms};
-  return trilha_relay_set_limits(relay, &limits, error);
-}
-
-static trilha_status never_sent(void *user, const trilha_envelope *envelope, trilha_error *error) {
-  return trilha_error_set(error, TRILHA_INTERNAL, "NEVER_SENT", "a relay that is only checked sends nothing");
+  return relay != NULL ? trilha_relay_set_limits(relay, &limits, error)
+                       : trilha_relay_check_limits(options, &limits, error);
 }
 
 /* So that a mistake stops the start or the reload, and not only this worker. */
 static trilha_status check_limits(const trilha_part *part, trilha_error *error) {
   const trilha_config_destination *d = part->spec.item;
-  const trilha_transport transport = {trilha_text_of(d->name), never_sent, .guarantee = TRILHA_GUARANTEE_DURABLE,
-                                      .max_in_flight = (unsigned)d->max_in_flight};
+  const trilha_transport transport = trilha_relay_unused_transport(trilha_text_of(d->name), (unsigned)d->max_in_flight);
   trilha_relay_options options = {.transports = &transport, .transport_count = 1};
-  trilha_relay *relay = NULL;
   trilha_source_relay(part->spec.source, &options);
-  trilha_status status = trilha_relay_new(&options, &relay, error);
-  if (status == TRILHA_OK) status = set_limits(part, relay, &options, &transport.destination, error);
-  trilha_relay_free(relay);
-  return status;
+  return set_limits(part, NULL, &options, &transport.destination, error);
 }
 
 static trilha_status open_worker(trilha_part *part, trilha_error *error) {

@@ -178,6 +178,11 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
     if (status != TRILHA_OK) return status;
     const bool is_suspect = k->leases[k->count].expired_leases >= TRILHA_CRASHES_BEFORE_ISOLATION;
     k->gate.any_suspect |= is_suspect;
+    if (is_suspect && k->claim->limits.has_rate && k->claim->grant_count == 0) { /* it needs the room */
+      k->count = first;
+      k->lanes = (int64_t)first;
+      return TRILHA_OK;
+    }
     k->count += !is_suspect;
     if ((int64_t)(k->count - first) == share) break;
     status = trilha_sqlite_step(k->c, due, &row, err);

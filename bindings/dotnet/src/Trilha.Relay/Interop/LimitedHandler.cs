@@ -51,5 +51,3 @@ internal sealed record LimitedHandler(
 
     internal sealed record Rate(int Max, long? PeriodMs, bool PerTenant);
 }
-
-internal sealed record LimitArguments(IReadOnlyList<LimitedHandler> Limits);

@@ -27,7 +27,7 @@ public sealed record HandlerLimits
 }
 
 /// <summary>A message that waits for this limit uses no attempt, and keeps its order.</summary>
-/// <param name="Max">The most messages that start in any period. Retries count too.</param>
+/// <param name="Max">The most messages that are claimed in any period. Retries count too.</param>
 /// <param name="Period">The length of the period.</param>
 public sealed record RateLimit(int Max, TimeSpan Period)
 {
