@@ -265,14 +265,15 @@ static void a_rate_hands_out_no_more_while_its_messages_wait_for_a_handler(void 
 static void a_worker_that_waits_for_a_rate_pauses_between_its_claims(void **state) {
   enum { LOOKS = 60 };
   handlers *h = *state;
-  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 3, .period_ms = HOUR_MS)};
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 8, .period_ms = HOUR_MS)};
   size_t of_acme = 0;
   enqueue(h, "nota.emitida", "idle", 1);
   enqueue(h, "nota.emitida", "acme", 50);
   h->limits = LIMITS_OF(email);
   handlers_start(h);
-  accept_calls(h, 3, &of_acme);
-  WAIT_UNTIL(handlers_lanes(h, "true") == 48);
+  accept_calls(h, 8, &of_acme);
+  WAIT_UNTIL(handlers_lanes(h, "true") == 43);
+  trilha_clock_sleep_ms(200); /* longer than a full look may wait */
   const int looks = h->looks;
   const trilha_deadline soonest = trilha_deadline_in_ms(LOOKS * 3);
   WAIT_UNTIL(h->looks > looks + LOOKS);
