@@ -29,7 +29,7 @@ public class HandlerLimitTests
         await first.UntilAsync(() => Dispatched(first) == 5);
         Assert.All(first.Calls.Concat(second.Calls), call => Assert.Equal(1, call.Context.Attempt));
         Assert.True(first.Logged("Debug: Module purchasing enqueued order.exported"));
-        Assert.True(new[] { first, second }.Any(app => app.Logged("Debug: order.approved was delivered to budget")));
+        Assert.Contains([first, second], app => app.Logged("Debug: order.approved was delivered to budget"));
     }
 
     [Theory, EveryCase]
