@@ -275,7 +275,7 @@ static void a_worker_that_waits_for_a_rate_pauses_between_its_claims(void **stat
   WAIT_UNTIL(handlers_lanes(h, "true") == 43);
   trilha_clock_sleep_ms(200); /* longer than a full look may wait */
   const int looks = h->looks;
-  const trilha_deadline soonest = trilha_deadline_in_ms(LOOKS * 3);
+  const trilha_deadline soonest = trilha_deadline_in_ms(INT64_C(3) * LOOKS);
   WAIT_UNTIL(h->looks > looks + LOOKS);
   assert_true(trilha_deadline_passed(soonest));
 }
