@@ -721,6 +721,9 @@ CREATE FUNCTION billing.outbox_newest_write() RETURNS timestamp with time zone
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_next_suspect(p_destination text, p_failed_before_us bigint, p_owner text, p_quota bigint) RETURNS TABLE(aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean, any_expired boolean)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_next_suspect(p_destination text, p_failed_before_us bigint, p_owner text, p_quota bigint, p_limits jsonb) RETURNS TABLE(aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean, any_expired boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -1443,6 +1446,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_end_expired_leases(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_count_crashes(tid[], bigint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_next_suspect(text, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_next_suspect(text, bigint, text, bigint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_suspect_accompanied(text, bigint, bigint)', 'relay', 'EXECUTE', ''),

@@ -12,12 +12,12 @@ SELECT CASE WHEN $1::text IS NOT NULL THEN {{p}}outbox_worker_died($1::text, $3:
 
 -- name: next_suspect
 -- statement: reads
--- params: destination text, failed_before_us int, owner text, quota int
+-- params: destination text, failed_before_us int, owner text, quota int, limits text
 -- row: aggregate_id int, crashes int, due_us int, was_accompanied bool, any_blamed bool, any_expired bool
 -- No locks. Indexes: outbox_lane_crashed, outbox_lane_leased.
 SELECT s.aggregate_id, s.crashes, s.due_us, s.was_accompanied::int::int8, s.any_blamed::int::int8,
     s.any_expired::int::int8
-FROM {{p}}outbox_next_suspect($1::text, $2::int8, $3::text, nullif($4::int8, 0)) s;
+FROM {{p}}outbox_next_suspect($1::text, $2::int8, $3::text, nullif($4::int8, 0), $5::text::jsonb) s;
 
 -- name: suspect_accompanied
 -- statement: writes

@@ -148,6 +148,13 @@ LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination
                         AND q.state = 'L'
                         AND q.due_us > ?20
                         AND q.lease_owner <> ?3))
+            AND (json_extract(?5, '$.rate') IS NULL
+                OR json_extract(?5, '$.rate') > (
+                    SELECT coalesce(sum(r.messages), 0)
+                    FROM {{p}}outbox_rate r
+                    WHERE r.destination_name IN (SELECT value FROM json_each(?5, '$.destinations'))
+                        AND r.tenant_id = iif(json_extract(?5, '$.per_tenant'), o.tenant_id, '')
+                        AND r.claimed_us > ?20 - json_extract(?5, '$.period_ms') * 1000))
         ORDER BY o.expired_leases, o.due_us
         LIMIT 1)
 WHERE d.name = ?1;

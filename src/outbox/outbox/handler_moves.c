@@ -2,6 +2,7 @@
  *
  * A handler belongs to a stored move if its name is one of the move's steps. That is how a rolled-back build finds it.
  * Lineages (handler_lineage.c) only decide between the classes that share a name, and reveal an unnamed move. */
+#include "base/assert.h"
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -219,6 +220,7 @@ static bool is_recent(const trilha_known_handler *known, const trilha_declared *
 
 /* If the handler's class was renamed too, older builds have it at a place that this build lacks. */
 static trilha_status add_former_places(const matching *m, trilha_move *move, const trilha_declared *item) {
+  TRILHA_ASSERT(move->steps != NULL);
   const trilha_known_handler *own = known_as(m, item, move->steps->name);
   trilha_status status = TRILHA_OK;
   if (own != NULL && (is_recent(own, item) || !trilha_declared_is_listener(item))) return TRILHA_OK;

@@ -286,8 +286,9 @@ static size_t room_in(trilha_relay_round *round) {
   round->wide = most >= TRILHA_RELAY_WIDE_CAPACITY && most != SIZE_MAX; /* which only means "not held" */
   round->in_process = round->worker->relay->hosted && most != SIZE_MAX; /* its webhooks report no limit */
   most = most > round->waiting.count ? most - round->waiting.count : 0;
-  if (most > 0 && trilha_relay_queues_under_rate(round)) {
-    most = 0;
+  const size_t queue_room = trilha_relay_queue_room(round);
+  if (queue_room < most) {
+    most = queue_room;
     again_ms = QUEUE_LOOK_MS;
   }
   if (most == 0) { /* lanes stay where they are: nothing is attempted */

@@ -67,7 +67,8 @@ static trilha_status read_suspect(trilha_relay_round *round, trilha_error *err) 
   const trilha_sql_next_suspect_params params = {.destination = claim.destination,
                                                  .failed_before_us = claim.failed_before_us,
                                                  .owner = claim.owner,
-                                                 .quota = claim.quota};
+                                                 .quota = claim.quota,
+                                                 .limits = claim.limits.json};
   round->isolation.aggregate_id = 0;
   return trilha_statement_on_outbox(round->worker->store, trilha_sql_next_suspect(&params, keep_suspect, round), err);
 }

@@ -327,18 +327,20 @@ void trilha_relay_divide_rate(const trilha_relay_round *round, trilha_claim *cla
     if (round->shares[i].lanes > most) round->shares[i].lanes = most;
 }
 
-bool trilha_relay_queues_under_rate(const trilha_relay_round *round) {
-  if (!round->rules->claim.has_rate) return false;
-  bool queues = round->waiting.count > 0;
-  for (const trilha_sending *l = round->calls; l != NULL && !queues; l = l->older_call) queues = l->queued;
-  return queues;
+size_t trilha_relay_queue_room(const trilha_relay_round *round) {
+  const trilha_limits *own = &round->rules->own;
+  if (own->rate == 0 || own->per_tenant) return SIZE_MAX;
+  int64_t room = own->rate - (int64_t)round->waiting.count;
+  for (const trilha_sending *l = round->calls; l != NULL; l = l->older_call) room -= l->queued;
+  return room > 0 ? (size_t)room : 0;
 }
 
 /* A lane that waits for a move or a handler is leased again and again, and would use up a small rate. If the statement
  * fails, the rate is only lower. */
 void trilha_relay_refund_rate(const trilha_sending *lane) {
   const trilha_relay_round *round = lane->round;
-  if (!round->rules->claim.has_rate || (lane->begun_ns != 0 && !lane->unhandled)) return;
+  const bool was_called = lane->begun_ns != 0 && (!lane->unhandled || lane->refused);
+  if (!round->rules->claim.has_rate || was_called) return;
   const trilha_sql_rate_refund_params params = {
       .destination = round->transport->destination,
       .tenant = round->rules->claim.per_tenant ? lane->lease->tenant_id : TRILHA_TEXT(""),

@@ -487,8 +487,8 @@ typedef struct trilha_relay_longest {
 trilha_relay_longest trilha_relay_longest_of(const trilha_relay *relay);
 /* For operators. It writes nothing if no handler has settings. False: it failed. */
 bool trilha_relay_store_limits(const trilha_relay *relay, trilha_outbox_store *store);
-/* Whether a lane of a name with a rate waits for a handler. More such lanes would later start all at once. */
-bool trilha_relay_queues_under_rate(const trilha_relay_round *round);
+/* How many more lanes may wait for a free handler. They could start at once, so a shared rate allows one period's. */
+size_t trilha_relay_queue_room(const trilha_relay_round *round);
 /* Call it for a settled lane. If no handler got its message, the lease no longer counts towards the rate. */
 void trilha_relay_refund_rate(const trilha_sending *lane);
 /* Lowers the tenants' shares of a usual claim. */

@@ -230,6 +230,33 @@ static void a_suspect_gets_the_room_of_a_small_rate_before_a_backlog(void **stat
   assert_int_equal(handlers_lanes(h, "attempts = 2"), 0);
 }
 
+static void a_suspect_that_waits_for_its_tenants_rate_holds_up_no_other_suspect(void **state) {
+  const handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS, .per_tenant = true)};
+  enqueue(h, "nota.emitida", "beta", 2);
+  assert_int_equal(run_once(h, &received, LIMITS_OF(email)), 1);
+  age(h, "outbox_lane", "due", 1);
+  enqueue(h, "nota.emitida", "acme", 1);
+  trilha_producer_run(&h->producer, "UPDATE {p}outbox_lane SET attempts = 2, expired_leases = 2");
+  assert_int_equal(run_once(h, &received, LIMITS_OF(email)), 1);
+  assert_true(received_of("acme") == 1 && received_of("beta") == 1);
+}
+
+static void a_call_that_is_refused_for_its_isolation_level_counts(void **state) {
+  handlers *h = *state;
+  const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS)};
+  enqueue(h, "nota.emitida", "acme", 2);
+  h->limits = LIMITS_OF(email);
+  handlers_start(h);
+  (void)handlers_next(h);
+  trilha_sending_set_refused(h->calls[0]);
+  handlers_end(h, TRILHA_IO);
+  WAIT_UNTIL(h->settled_lanes == 1);
+  handlers_stop(h);
+  assert_int_equal(h->begun, 1);
+  assert_int_equal(run_once(h, &received, LIMITS_OF(email)), 0);
+}
+
 static void a_message_without_a_handler_uses_up_no_rate(void **state) {
   handlers *h = *state;
   const trilha_limited_handler email[] = {HANDLER("everything", .rate = 1, .period_ms = HOUR_MS)};
@@ -495,6 +522,8 @@ int main(void) {
       TEST(each_build_obeys_its_own_rate),
       TEST(suspects_and_throttled_tenants_count_towards_the_rate),
       TEST(a_suspect_gets_the_room_of_a_small_rate_before_a_backlog),
+      TEST(a_suspect_that_waits_for_its_tenants_rate_holds_up_no_other_suspect),
+      TEST(a_call_that_is_refused_for_its_isolation_level_counts),
       TEST(a_message_without_a_handler_uses_up_no_rate),
       TEST(a_rate_hands_out_no_more_while_its_messages_wait_for_a_handler),
       TEST(a_worker_that_waits_for_a_rate_pauses_between_its_claims),

@@ -213,6 +213,7 @@ public class TenantSwitchTests
     [InlineData(typeof(ByUserUnlessManager), false)]
     [InlineData(typeof(Lease), false)]
     [InlineData(typeof(Deal), false)]
+    [InlineData(typeof(ByRole), false)]
     public async Task Under_tenant_1_a_row_with_the_number_2_is_refused_if_that_is_its_tenant(
         Type entity,
         bool isRefused
@@ -413,6 +414,8 @@ public class TenantSwitchTests
 
     private sealed record Deal(int Id = 1, string BuyingTenant = "2", string SellingTenant = "1");
 
+    private sealed record ByRole(int Id = 1, string Buyer = "2", string Seller = "1");
+
     private sealed record ByCombinedFilter(int Id = 1, string OrgId = "2");
 
     private sealed record OfAnotherBranch(int Id = 1, string TenantId = "1", string BranchId = "2");
@@ -443,9 +446,10 @@ public class TenantSwitchTests
                 .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
             modelBuilder.Entity<ByEquals>().HasQueryFilter(each => each.TenantId.Equals(db.Tenant));
             modelBuilder.Entity<Unfiltered>();
+            modelBuilder.Entity<ByCombinedFilter>().HasQueryFilter(each => each.OrgId == db.Tenant & each.Id > 0);
             modelBuilder
-                .Entity<ByCombinedFilter>()
-                .HasQueryFilter(each => db.AcceptsChanges ? each.OrgId == db.Tenant & each.Id > 0 : true);
+                .Entity<ByRole>()
+                .HasQueryFilter(each => db.AcceptsChanges ? each.Seller == db.Tenant : each.Buyer == db.Tenant);
             modelBuilder
                 .Entity<OfAnotherBranch>()
                 .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);

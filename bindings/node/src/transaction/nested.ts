@@ -60,7 +60,10 @@ export async function requireParent(scope: Scope, outer: readonly Part[]): Promi
   // Several effects can share an adopted transaction, whose commit is somebody else's.
   const isAwaited =
     scope.adopted || outer.some(({ state }) => state !== 'kept') || Boolean(scope.savepoints?.guests.size);
-  if (scope.hasWorkEnded && !isAwaited) await within(OUTCOME_MS_MAX, scope.ended);
+  if (scope.hasWorkEnded && !isAwaited) {
+    await within(OUTCOME_MS_MAX, scope.ended);
+    if (scope.state !== 'open') await scope.ended; // its commit has begun
+  }
   if (scope.state !== 'failed' && outer.every(({ state }) => state !== 'undone')) return;
   throw undoneError();
 }

@@ -198,11 +198,12 @@ $$;
 -- any_expired: outbox_end_expired_leases may yield a lane.
 -- A tenant's throttle does not apply, because one result ends a suspicion. A wait that its receiver asked for does.
 -- So does p_quota, if other workers have used it up. The leases of p_owner end before the suspect's turn.
+-- So does the rate of p_limits, which is that of outbox_claim.
 -- No locks.
 -- Indexes: outbox_lane_crashed, outbox_lane_leased. The cast of the state rules out outbox_lane_due, which holds the
 -- whole backlog.
 CREATE OR REPLACE FUNCTION {{p}}outbox_next_suspect(p_destination text, p_failed_before_us bigint, p_owner text,
-    p_quota bigint)
+    p_quota bigint, p_limits jsonb)
     RETURNS TABLE (aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean,
         any_expired boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
@@ -241,6 +242,9 @@ BEGIN
                         AND q.state = 'L'
                         AND q.due_at > begun
                         AND q.lease_owner <> p_owner))
+            AND (p_limits -> 'rate' IS NULL
+                OR {{p}}outbox_rate_room(p_limits,
+                    CASE WHEN p_limits -> 'per_tenant' = 'true' THEN l.tenant_id ELSE '' END, false, begun) > 0)
         ORDER BY l.expired_leases, l.due_at
         LIMIT 1;
     END IF;
@@ -248,6 +252,15 @@ BEGIN
         WHERE l.destination = d AND l.expired_leases >= 3 AND l.attempts > 0 AND l.state::text = 'R');
     RETURN NEXT;
 END
+$$;
+
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_next_suspect(p_destination text, p_failed_before_us bigint, p_owner text,
+    p_quota bigint)
+    RETURNS TABLE (aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean,
+        any_expired boolean)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT * FROM {{p}}outbox_next_suspect(p_destination, p_failed_before_us, p_owner, p_quota, NULL)
 $$;
 
 -- Follows a repeated crash at a destination. A head is blamed from its third crash on, and until it has been a dead

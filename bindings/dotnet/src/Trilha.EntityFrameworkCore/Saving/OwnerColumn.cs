@@ -89,7 +89,7 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Others, 
                 isRequired
             ),
             BinaryExpression either => In(either.Left, either.Right, false),
-            ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, isRequired),
+            ConditionalExpression choice => In(choice.IfTrue, choice.IfFalse, false),
             InvocationExpression { Expression: LambdaExpression combined } => ComparisonsIn(combined.Body, isRequired),
             _ => [],
         };
