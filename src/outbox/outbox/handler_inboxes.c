@@ -54,6 +54,14 @@ static trilha_status refuse_split(const trilha_declaration *declaration, const t
   return TRILHA_OK;
 }
 
+/* A handler writes one former inbox, and only the first module's shows what has run there. */
+static trilha_status refuse_third_module(const trilha_declared *item, trilha_text first_name, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_INBOX_CHANGED",
+                          "%.*s cannot move to a third module while it is still leaving '%.*s', or messages could run "
+                          "twice. Move it on an hour after that deployment, when no older message waits at '%.*s'",
+                          TRILHA_SHOWN(item->place), TRILHA_SHOWN(first_name), TRILHA_SHOWN(first_name));
+}
+
 trilha_status trilha_handler_inbox_follow(const trilha_declaration *declaration, const trilha_handler_history *history,
                                           const trilha_declared *item, const trilha_move *move,
                                           trilha_placement *placement, trilha_error *err) {
@@ -65,6 +73,8 @@ trilha_status trilha_handler_inbox_follow(const trilha_declaration *declaration,
   for (const trilha_move_step *step = move->steps; status == TRILHA_OK && step != own; step = step->next) {
     const trilha_text inbox = inbox_at(history, item->type_pattern, step->name);
     if (inbox.size == 0 || trilha_text_equal(inbox, item->inbox) || !runs_at(placement, step->name)) continue;
+    if (left != NULL && left->has_work && !trilha_text_equal(inbox, inbox_at(history, item->type_pattern, left->name)))
+      return refuse_third_module(item, left->name, err);
     placement->former_inbox = trilha_lines_have(item->other_inboxes, inbox) ? inbox : (trilha_text){0};
     left = step;
     is_needed |= step->has_work || !own->has_begun;

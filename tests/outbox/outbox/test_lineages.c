@@ -285,10 +285,11 @@ static void a_handler_that_moves_to_another_module_keeps_its_former_inbox_until_
   beat(&w, "new", &moved, false);
   const trilha_declaration onward = {
       ITEMS(ITEM(LISTENER, "c", "Bill", INBOX("stock"), FORMERLY("b"), REACHES("billing"))), .dry_run = true};
-  assert_true(trilha_text_is(declare(&w, &onward).placements->former_inbox, "billing"));
+  assert_true(refuses(&w, &onward, "HANDLER_INBOX_CHANGED", "still leaving 'a'"));
   assert_true(trilha_text_is(declare(&w, plain).placements->former_inbox, "sales"));
   let_moves_settle(&w);
   assert_null(declare(&w, plain).placements->former_inbox.data);
+  assert_true(trilha_text_is(declare(&w, &onward).placements->former_inbox, "billing"));
   const trilha_declared_result back = declare(&w, older);
   assert_true(runs_at(back.placements, "a b") && back.placements->former_inbox.data == NULL);
   end(&w);
