@@ -100,7 +100,7 @@ def test_each_process_reports_the_range_that_it_lost():
     assert s.late.ask("new") == "ok" and s.late.ask("lost?") == "3-5"
     relay("sales", "new for serve")
     relay("billing", "new for the worker")
-    assert status()["lost_events"] == {"first_sequence": "6", "last_sequence": "6"}
+    assert status().get("lost_events") == {"first_sequence": "6", "last_sequence": "6"}, s.log("serve")
     assert "postgres.events_lost" in s.log("worker") and "postgres.timeline_changed" in s.log("worker"), s.log("worker")
 
 

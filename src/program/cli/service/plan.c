@@ -79,6 +79,7 @@ trilha_status trilha_part_open_own_log(const trilha_part *part, trilha **ret_log
 }
 
 trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) {
+  if (part->log != NULL) return TRILHA_OK;
   if (part->foreground == NULL) return trilha_part_open_own_log(part, &part->log, error);
   part->log = part->foreground->log;
   return TRILHA_OK;
@@ -96,8 +97,10 @@ trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *er
 
 void trilha_planned_close(trilha_planned_part *planned) {
   if (planned->kind->close != NULL && planned->part.state != NULL) planned->kind->close(&planned->part);
-  if (planned->part.foreground == NULL) trilha_close(planned->part.log);
   planned->part.state = NULL;
+  /* The handle knows which events it has acknowledged, and so reports those that a failover has lost. */
+  if (atomic_load(&planned->part.runs_again)) return;
+  if (planned->part.foreground == NULL) trilha_close(planned->part.log);
   planned->part.log = NULL;
 }
 
