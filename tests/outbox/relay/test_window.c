@@ -8,6 +8,7 @@ typedef struct paced {
   trilha_relay relay;
   trilha_relay_worker worker;
   trilha_relay_round round;
+  trilha_relay_rules rules;
 } paced;
 
 static void begin(paced *p, unsigned lanes, unsigned quota) {
@@ -17,6 +18,7 @@ static void begin(paced *p, unsigned lanes, unsigned quota) {
                          .quota_grows = quota == 0}};
   p->worker.relay = &p->relay;
   p->round.worker = &p->worker;
+  p->round.rules = &p->rules;
   trilha_relay_window_init(&p->round);
 }
 
@@ -86,7 +88,7 @@ static void nothing_is_prefetched_with_configured_attempts_or_quota_a_slow_call_
   for (int cause = 0; cause < 4; cause++) {
     paced p;
     begin(&p, 0, cause == 0 ? 1000 : 0);
-    p.relay.policy.attempts_max = cause == 1;
+    p.relay.policy.attempts_max = p.rules.policy.attempts_max = cause == 1;
     p.round.calls = cause == 2 ? &slow : NULL;
     p.round.in_process = true;
     trilha_relay_host(&p.relay, false);
