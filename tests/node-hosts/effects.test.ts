@@ -117,7 +117,8 @@ test("effects: Prisma's transaction lasts as long as its handler may, or as its 
     inbox: once(db, 'inbox', 'slow'),
     runner: once(runner, 'runner', 'slow'),
     plain: () => transaction(db, slow('slow')),
-    longer: once(connect(60_000), 'longer', 'slow'),
+    // Past its time limit a call is not repeated, so it must not lose a race with the other lanes' settlements.
+    longer: once(connect(60_000), 'longer', 'slow', { isolationLevel: 'read committed' }),
     own: once(db, 'own', 'cut', { timeoutMs: 1000 }),
   };
   await Promise.all([
