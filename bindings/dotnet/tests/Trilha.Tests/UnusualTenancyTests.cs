@@ -119,7 +119,9 @@ public class UnusualTenancyTests
             services
                 .AddTrilhaTesting()
                 .AddDbContext<T>(options => options.UseSqlite(app.Database.ConnectionString))
-                .AddTrilha<T>("office", t => configure(t.Message<Approved>("filed").Handle<Approved, Scripted>()));
+                .AddTrilha<T>("office", t =>
+                    configure(t.Message<Approved>("filed", to: "office").Handle<Approved, Scripted>())
+                );
         app.Install<T>();
         return app;
     }
