@@ -87,6 +87,22 @@ def test_an_erasure_in_an_unnoticed_copy_waits_for_a_person_who_can_reject_it() 
             assert [state for state, _ in log.opened()] == ["completo", "apagado"]
 
 
+def test_nothing_is_rejected_without_its_audit_row() -> None:
+    with Scene() as scene:
+        log = production(scene)
+        with in_copy(log):
+            log.erase("ana", *ACME)
+        if log.db.is_sqlite:
+            log.db.sql("CREATE TRIGGER no_room BEFORE INSERT ON {core}audit_log BEGIN SELECT RAISE(ABORT, 'no room'); END")
+        else:
+            log.db.sql("ALTER TABLE {core}audit_log ADD CONSTRAINT no_room CHECK (false) NOT VALID")
+        ledger = ledger_of(log)
+        assert attempt(log, *REJECT).status != 0 and ledger_of(log) == ledger
+        log.db.sql("DROP TRIGGER no_room" if log.db.is_sqlite else "ALTER TABLE {core}audit_log DROP CONSTRAINT no_room")
+        log.run(*REJECT)
+        assert ledger_of(log) != ledger
+
+
 def test_a_copy_s_first_erasure_can_be_rejected_by_an_original_that_has_sealed_nothing() -> None:
     with Scene() as scene:
         log = production(scene, events=False)

@@ -25,6 +25,7 @@ ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "r
 ELSEWHERE |= {"trilha.archive.expired", "trilha.dead-letter-queue.purged"}  # tests/log/archive/test_expiry.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
 ELSEWHERE |= {"trilha.outbox-receipt.purged", "trilha.outbox-aggregate.purged", "trilha.inbox-mark.purged"}  # tests/api/lifecycle/test_retention.py
+ELSEWHERE |= {"trilha.ledger.rejected"}  # tests/api/person/test_rehearsal.py
 ELSEWHERE |= {"trilha.jump-rule.changed"}  # PostgreSQL only; see restore_actions
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
