@@ -265,7 +265,7 @@ void trilha_relay_inherit_rules(trilha_relay *relay) {
 trilha_status trilha_relay_set_limits(trilha_relay *relay, const trilha_relay_limits *limits, trilha_error *err) {
   const size_t count = relay->options.transport_count;
   trilha_status status = check_handlers(limits, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = derive(relay, limits, i, err);
+  for (size_t i = 0; status == TRILHA_OK && limits->count > 0 && i < count; i++) status = derive(relay, limits, i, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (has_own(&relay->rules[i])) status = describe(relay, &relay->rules[i], err);
   return status;
