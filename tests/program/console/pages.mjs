@@ -2,7 +2,7 @@
 // With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, narrow, on a phone, and in Portuguese.
 // With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too. TRILHA_TEST=PATTERN picks cases.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -682,6 +682,34 @@ const operating = {
     }
     await button(page, 'Refresh').click();
     await handler('sap').waitFor({ state: 'detached' });
+  },
+
+  async the_workers_screen_and_status_show_a_wait_for_a_rate_limit(site, page) {
+    const limits = 'concurrency: 3, max_attempts: 4, rate_limit: {max: 1, period_ms: 3600000}';
+    site.write(
+      'limited.yaml',
+      `serve: {event_log: false, status: {port: 0}}\nsources: [{name: billing, store: '${site.url}', schema: billing}]\n` +
+        `destinations: [{name: mail, ${limits}, exec: {command: [sh, handle, mail.got]}}]\n`,
+    );
+    site.run('outbox route mail.sent mail --schema billing'.split(' '));
+    for (const key of ['1', '2']) site.enqueue('acme', `mail-${key}`, '{}', 'mail.sent');
+    const row = page.getByRole('row').filter({ hasText: 'waiting for its rate limit' });
+    const limited = spawn(site.program, ['serve', '--config', 'limited.yaml'], { ...site.options, stdio: 'ignore' });
+    const ended = once(limited, 'exit');
+    try {
+      await show(page, 'workers');
+      await refresh(page, 'waiting for its rate limit');
+      assert.match(await row.innerText(), /^mail\s+4 attempts\s+3\s+1 in 1 h/);
+      assert.deepEqual(await violations(page), []);
+      const { stdout } = spawnSync(site.program, ['status'], { ...site.options, encoding: 'utf8' });
+      assert.match(stdout, /billing\/mail: attempts 4, concurrency 3, rate 1 in 1 h; waiting for its rate limit/);
+    } finally {
+      limited.kill();
+      await ended;
+    }
+    site.run('worker run --schema billing --destination mail --once --stdout'.split(' '));
+    await button(page, 'Refresh').click();
+    await row.waitFor({ state: 'detached' });
   },
 
   async a_worker_is_drained_and_started_again(site, page) {

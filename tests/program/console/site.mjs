@@ -68,8 +68,8 @@ export class Site {
     return this.postgres ? psql(this.url, postgres) : execFileSync('sqlite3', ['-bail', '-cmd', '.timeout 60000', `${this.folder}/app.db`], { input: sqlite, encoding: 'utf8' });
   }
 
-  enqueue(tenant, key, payload) {
-    const values = [tenant, 'invoice', key, 'invoice.issued', '1.0.0', payload, 'billing', CORRELATION].map(quoted).join();
+  enqueue(tenant, key, payload, type = 'invoice.issued') {
+    const values = [tenant, 'invoice', key, type, '1.0.0', payload, 'billing', CORRELATION].map(quoted).join();
     return this.sql(`SELECT message_id FROM billing.outbox_enqueue(${values}::uuid)`, `INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key,
       message_type, version, payload, origin, correlation_id) VALUES (${values}); SELECT message_id FROM billing_outbox_message ORDER BY rowid DESC LIMIT 1`).trim();
   }
