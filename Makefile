@@ -215,7 +215,7 @@ dotnet-package: ## build the NuGet packages for this machine and servers like it
 	@echo "building the library and the program; the first time, this takes a few minutes"
 	@$(MAKE) --no-print-directory build
 	@bindings/dotnet/scripts/pack $(BUILD) $(BUILD)/nuget
-	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget' TRILHA_VERSION=$$(bindings/dotnet/scripts/version $(BUILD)/nuget)   # then follow README.md, From .NET"
+	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget' TRILHA_VERSION=$$(bindings/dotnet/scripts/version $(BUILD)/nuget)   # then follow docs/guide/dotnet.md, Quick start"
 
 demo-dotnet: ## run the purchasing system of examples/dotnet on SQLite, with a failure and its repair; installs the .NET SDK unless the system has it
 	@tools/install-deps build pack
@@ -233,7 +233,7 @@ test-dist: dist ## run them in root file systems that hold nothing else, arm64 u
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- tools/test-python tests/dist/test_dist.py $(BUILD)/dist $(T)
 
-test-production: dotnet-package node-package ## follow the README to an image's files for .NET and NestJS, and deliver where only the runtime is installed
+test-production: dotnet-package node-package ## follow the quick starts to an image's files for .NET and NestJS, and deliver where only the runtime is installed
 	@tools/install-deps core
 	@tools/install-tools nest-new
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- tools/test-python tests/dist/test_production.py $(BUILD)

@@ -1,4 +1,4 @@
-"""test_production.py BUILD [DIST]: the README's applications are committed, cloned, built by the Dockerfiles of packaging/, and run on both stores.
+"""test_production.py BUILD [DIST]: the quick starts' applications are committed, cloned, built by the Dockerfiles of packaging/, and run on both stores.
 
 Without the folder DIST, they use the packages of `make dotnet-package node-package`. It needs Debian on x86-64 and TRILHA_TEST_POSTGRES_URL."""
 import contextlib
@@ -16,9 +16,10 @@ import tempfile
 from dotnet.packed import REQUESTS, ROOT, SCRATCH, TIMEOUT_S, shell, shop_on
 from images import Image
 from support import node_folder, postgres, tap, wait_until
+from support.manual import nestjs_quick_start, section
 
-STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text().split("## First event")[1].split("\n## ")[0]
+STEPS = nestjs_quick_start()
+BUS_STEPS = section("docs/event-log/nestjs-bus.md", "First event")
 TARBALL = pathlib.Path(sys.argv[-1], "trilha-node.tgz").resolve()
 
 

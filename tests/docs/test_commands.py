@@ -98,7 +98,7 @@ def run_page(page, change=lambda text: text, node_path=None):
 
 def test_pages_with_commands_are_found():
     found = {page: len(pages.units_of(page)) for page in pages.names()}
-    assert found["README.md"] >= 2 and found["LEIA-ME.md"] >= 2 and found["docs/event-log/events.md"] >= 6 and sum(found.values()) >= 50, found
+    assert found["docs/guide/sql.md"] >= 6 and found["docs/event-log/events.md"] >= 6 and sum(found.values()) >= 50, found
     assert found[FIRST_EFFECT] >= 10, found
 
 

@@ -8,39 +8,37 @@ import pages
 from c_samples import compile_samples
 from pages import ROOT
 from support import tap
+from support.manual import section
 from tidy_rules.documents import anchors_of
 
-EXCERPTS = slice(1, 3)  # of a README's blocks: .NET and NestJS, after the two commands
+READMES = ("README.md", "LEIA-ME.md")
+GUIDES = {"csharp": "docs/guide/dotnet.md", "ts": "docs/guide/nestjs.md"}
 
 
-def test_both_readmes_lead_through_the_same_steps():
-    english, portuguese = pages.read("README.md"), pages.read("LEIA-ME.md")
-    assert len(re.findall("^## ", english, re.M)) == len(re.findall("^## ", portuguese, re.M))
-    assert re.findall(r"^(\d)\. ", english, re.M) == re.findall(r"^(\d)\. ", portuguese, re.M) == list("12345")
-    verbs = [[re.findall(r"^(?:  )?(?:.*\| )?(trilha [a-z]+)", block, re.M) for kind, block in pages.blocks_of(page) if kind == "sh"]
-             for page in ("README.md", "LEIA-ME.md")]
-    assert verbs[0] == verbs[1], verbs
+def test_both_readmes_have_the_same_sections_links_and_figures():
+    english, portuguese = (pages.read(page) for page in READMES)
+    for pattern in (r"^## ", r"^\* ", r"\]\((?!README|LEIA-ME)[^)]*\)", r"<!-- figure .*?-->", r"`trilha [a-z][^`]*`"):
+        assert re.findall(pattern, english, re.M) == re.findall(pattern, portuguese, re.M) != [], pattern
 
 
-def test_both_readmes_print_the_tested_first_use_of_the_dotnet_packages():
-    tested = pages.blocks_of("bindings/dotnet/README.md")[:4]
-    for page in ("README.md", "LEIA-ME.md"):
-        assert pages.blocks_of(page)[EXCERPTS.stop:][:4] == tested, f"{page} differs from bindings/dotnet/README.md"
+def test_the_dotnet_guide_begins_with_the_tested_first_use_of_the_packages():
+    assert pages.blocks_of(GUIDES["csharp"])[:4] == pages.blocks_of("bindings/dotnet/README.md")[:4]
 
 
 def test_both_readmes_open_with_the_two_commands_and_excerpts_of_the_tested_programs():
-    """tests/dotnet and tests/orm build and run the whole programs. Each paragraph of an excerpt is a run of their lines."""
+    """tests/dotnet and tests/orm build and run the quick starts' programs. Each paragraph of an excerpt is a run of their lines."""
     def unindented(code):
         return "".join(f"\n{line.strip()}" for line in code.splitlines()) + "\n"
 
-    programs = dict(pages.blocks_of("README.md")[EXCERPTS.stop:])
-    for page in ("README.md", "LEIA-ME.md"):
-        text, excerpts = pages.read(page), pages.blocks_of(page)[EXCERPTS]
+    for page in READMES:
+        text, excerpts = pages.read(page), pages.blocks_of(page)[1:]
         assert re.findall(r"^make (\w+)", "\n".join(text.splitlines()[:20]), re.M) == ["demo", "test"], page
-        assert [kind for kind, _ in excerpts] == ["csharp", "ts"], page
+        assert [kind for kind, _ in excerpts] == list(GUIDES), page
         for kind, excerpt in excerpts:
+            program = next(code for each, code in pages.blocks_of(GUIDES[kind]) if each == kind)
+            assert program in section(GUIDES[kind], "Quick start") and f"]({GUIDES[kind]}#quick-start)" in text, (page, kind)
             assert len(text[:text.index(excerpt)].split()) < 200 and len(excerpt.splitlines()) <= 12, (page, kind)
-            assert [part for part in excerpt.split("\n\n") if unindented(part) not in unindented(programs[kind])] == [], page
+            assert [part for part in excerpt.split("\n\n") if unindented(part) not in unindented(program)] == [], page
 
 
 def test_every_printed_c_sample_compiles_without_a_warning():

@@ -1,4 +1,4 @@
-# nest-new: the README's steps for NestJS in the applications that `nest new` writes, and those applications' own tests.
+# nest-new: the quick start for NestJS in the applications that `nest new` writes, and those applications' own tests.
 """Arguments: the program, and the addon. The generator and the applications' packages are the pinned ones of this folder."""
 import contextlib
 import functools
@@ -17,14 +17,14 @@ from pathlib import Path
 
 from release.deployment import ROOT, TIMEOUT_S, Deployment
 from support import node_folder, tap, wait_until
-from support.manual import MANUAL
+from support.manual import MANUAL, nestjs_quick_start, section
 
 HERE = Path(__file__).resolve().parent
 
 MODULES, NODE = HERE / "node_modules", node_folder()
 SCRATCH = tempfile.TemporaryDirectory()
-STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+STEPS = nestjs_quick_start()
+BUS_STEPS = section("docs/event-log/nestjs-bus.md", "First event")
 
 
 class Collector(http.server.BaseHTTPRequestHandler):

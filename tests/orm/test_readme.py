@@ -1,4 +1,4 @@
-# orm: the READMEs' steps for NestJS and their settings for bundlers, as printed, in a new application.
+# orm: the quick start for NestJS and the package's settings for bundlers, as printed, in a new application.
 """Arguments: the program, and the addon. The application's other packages are the pinned ones of this folder."""
 import contextlib
 import functools
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from support import postgres, tap, wait_until
-from support.manual import IS_RELEASED, MANUAL
+from support.manual import IS_RELEASED, nestjs_quick_start, section
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -23,8 +23,8 @@ MODULES = ROOT / "tests/orm/node_modules"
 PACKAGE = ROOT / "bindings/node"
 SCRATCH = tempfile.TemporaryDirectory()
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(("TRILHA_", "DATABASE_URL"))}
-STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+STEPS = nestjs_quick_start()
+BUS_STEPS = section("docs/event-log/nestjs-bus.md", "First event")
 DEPLOY = (PACKAGE / "README.md").read_text(encoding="utf-8")
 COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "rootDir": "src", "outDir": "dist",
             "emitDecoratorMetadata": True, "experimentalDecorators": True, "typeRoots": [str(MODULES / "@types")], "types": ["node"]}
@@ -129,8 +129,6 @@ def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
     (app / "damaged/package.json").write_text('{"type": "module",')
     assert "add .js to the path" in shell("../node_modules/.bin/trilha init --nestjs", app / "damaged")
     shutil.rmtree(app / "damaged")
-    portuguese = (ROOT / "LEIA-ME.md").read_text(encoding="utf-8")
-    assert all(printed(word, portuguese) == printed(word) for word in ("make node", "npx", "curl", "mailed", "billed"))
 
 
 def test_the_steps_work_on_sqlite() -> None:

@@ -1,4 +1,4 @@
-"""first_use.py DIST [--images]: runs the self-test and the README's steps for .NET and NestJS on this machine, from the files of `make dist`.
+"""first_use.py DIST [--images]: runs the self-test and the quick starts for .NET and NestJS on this machine, from the files of `make dist`.
 
 It needs bash, curl, Node 26 and the .NET 11 SDK, and downloads what a user would. With --images, Docker also builds and starts the images of packaging/."""
 import functools
@@ -14,7 +14,7 @@ import threading
 from pathlib import Path
 
 from programs import Program, running, shell
-from support import free_port, tap
+from support import free_port, manual, tap
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -23,8 +23,7 @@ SCRATCH = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
 HOME = Path(SCRATCH.name).resolve()
 TARGET = "-".join([sys.platform.removesuffix("32"), "arm64" if platform.machine() in ("arm64", "aarch64") else "x64",
                    *(["musl"] if Path("/etc/alpine-release").exists() else [])])
-README = (ROOT / "README.md").read_text(encoding="utf-8")
-DOTNET, NESTJS = (README.split(f"\n## From {name}\n")[1].split("\n## ")[0] for name in (".NET", "NestJS"))
+DOTNET, NESTJS = (manual.section(f"docs/guide/{name}.md", "Quick start") for name in ("dotnet", "nestjs"))
 DOCKER_RUN = "exec docker run --rm --init --network host"  # on this machine's loopback
 with_images = tap.only_if("--images" in sys.argv)
 
@@ -40,7 +39,7 @@ class Collector(http.server.BaseHTTPRequestHandler):
 def printed(section: str, part: str) -> str:
     """The first code block or span that contains `part`."""
     found = [block or span for block, span in re.findall(r"(?s)```[^\n]*\n(.*?)```|`([^`]+)`", section) if part in block + span]
-    assert found, f"README.md no longer has a step with '{part}'"
+    assert found, f"the guide no longer has a step with '{part}'"
     return found[0]
 
 
@@ -112,7 +111,7 @@ def test_the_steps_for_dotnet_end_in_an_invoice() -> None:
     folder, port = dotnet_application(), free_port()
     with running(printed(DOTNET, "dotnet run").replace("localhost:5000", f"127.0.0.1:{port}"), folder) as app:
         order_from_dotnet(app, port)
-    shell(printed(README, "tool install Trilha.Tool"), folder)
+    shell(printed(manual.section("docs/guide/dotnet.md", "When a message fails"), "tool install Trilha.Tool"), folder)
     self_test("dotnet trilha", folder)
 
 

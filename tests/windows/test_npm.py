@@ -1,4 +1,4 @@
-"""test_npm.py DIST: the packed npm package on Windows, and the README's steps for NestJS. `make test-windows` runs it."""
+"""test_npm.py DIST: the packed npm package on Windows, and the quick start for NestJS. `make test-windows` runs it."""
 import functools
 import json
 import os

@@ -1,4 +1,4 @@
-/* cli/log/starter: the first files of a NestJS application. README.md shows the module of --nestjs-outbox, and
+/* cli/log/starter: the first files of a NestJS application. docs/guide/nestjs.md shows the module of --nestjs-outbox, and
  * docs/event-log/nestjs-bus.md that of --nestjs. */
 #include "cli/log/starter.h"
 
