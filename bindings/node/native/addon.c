@@ -41,6 +41,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "counts", .method = node_counts},
       {.utf8name = "endRetries", .method = node_end_retries},
       {.utf8name = "noteCrash", .method = node_note_crash},
+      {.utf8name = "expectEnd", .method = node_expect_end},
       {.utf8name = "shutdown", .method = node_shutdown},
       {.utf8name = "startRelay", .method = node_relay_start},
       {.utf8name = "wakeRelay", .method = node_relay_wake},

@@ -78,6 +78,7 @@ typedef struct node_session {
   node_watcher *items_watcher;
   unsigned open_watchers; /* libuv closes them on a later turn of the loop */
   bool released, collected;
+  bool end_is_expected; /* JavaScript has seen an exit or a shutdown begin */
   node_bytes scratch;
 
   trilha_async *_Atomic async;    /* NULL before the job "open" and from the job "close" on */
@@ -143,6 +144,7 @@ napi_value node_set_timeout(napi_env env, napi_callback_info info);
 napi_value node_counts(napi_env env, napi_callback_info info);
 napi_value node_end_retries(napi_env env, napi_callback_info info);
 napi_value node_note_crash(napi_env env, napi_callback_info info);
+napi_value node_expect_end(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);
 napi_value node_relay_start(napi_env env, napi_callback_info info);
 napi_value node_relay_wake(napi_env env, napi_callback_info info);

@@ -320,6 +320,14 @@ napi_value node_note_crash(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
+/* expectEnd(session) */
+napi_value node_expect_end(napi_env env, napi_callback_info info) {
+  napi_value argv[1];
+  node_session *session = node_session_of(env, info, argv, 1, true);
+  if (session != NULL) session->end_is_expected = true;
+  return NULL;
+}
+
 /* shutdown(session, timeoutMs) */
 napi_value node_shutdown(napi_env env, napi_callback_info info) {
   napi_value argv[2];

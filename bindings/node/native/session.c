@@ -109,8 +109,12 @@ static void release(node_session *session) {
   napi_delete_reference(session->env, session->on_readable);
 }
 
+/* A worker thread that runs out of memory or is terminated runs no more JavaScript. Node does not say which of the two
+ * happened, so both count as a kill. */
 static void on_environment_end(napi_async_cleanup_hook_handle hook, void *data) {
-  release(data);
+  node_session *session = data;
+  if (!session->end_is_expected && session->async != NULL) trilha_async_note_crash(session->async);
+  release(session);
 }
 
 napi_value node_create(napi_env env, napi_callback_info info) {

@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, readdirSync, renameSync, writeFileSync } fro
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { Worker } from 'node:worker_threads';
 import { BAD, type Part, type Plan } from './crashing.js';
 import { enqueue } from './enqueue.js';
 import { PACKAGE, PATIENCE_MS, freshBus, freshOptions, onPostgres, publish, range, scratch, until } from './fixture.js';
@@ -55,6 +56,14 @@ async function deploy(t: TestContext) {
     folder,
     entries,
     start,
+    startThread(plan: Plan): Worker {
+      const worker = new Worker(join(__dirname, 'crashing.js'), {
+        workerData: [{ ...options, logger: undefined }, journal, plan],
+        resourceLimits: { maxOldGenerationSizeMb: 64 },
+      });
+      t.after(() => worker.terminate());
+      return worker;
+    },
     handled: (n: number): boolean => entries('handled').some((entry) => entry.n === n),
     attempts: (n: number) => entries('began').flatMap((entry) => (entry.n === n ? [entry.attempt] : [])),
     send: (part: Part, n: number, key = `k${n}`) =>
@@ -89,6 +98,21 @@ for (const part of ['relay', 'consumer'] as const) {
     t.diagnostic(`resumed ${Math.round(performance.now() - killedAt)} ms after the kill`);
     assert.deepEqual([app.attempts(BAD), app.entries(tookOver).length], [[1, 2], 1]);
   });
+
+  for (const [fault, attempts] of [
+    ['run out of memory', [1, 2]],
+    ['exit without a failure', [1, 1]],
+  ] as const) {
+    test(`to ${fault} in a ${part}'s worker thread uses ${attempts[1] === 2 ? 'an' : 'no'} attempt`, async (t) => {
+      const app = await deploy(t);
+      await app.send(part, BAD);
+      const ending = await once(app.startThread({ parts: [part], fault }), 'exit').catch((error) => [error.code]);
+      assert.deepEqual(ending, [fault === 'run out of memory' ? 'ERR_WORKER_OUT_OF_MEMORY' : 0]);
+      app.startThread({ parts: [part], fault: 'none' });
+      await until(() => app.handled(BAD));
+      assert.deepEqual(app.attempts(BAD), attempts);
+    });
+  }
 
   test(`a ${part} overtakes neither a living peer nor a copy of its file, and takes over when it dies`, async (t) => {
     const app = await deploy(t);

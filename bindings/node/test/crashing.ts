@@ -1,6 +1,7 @@
 // An application whose handlers go wrong for the payload { n: BAD } and above. It appends what happens to a journal.
 import { appendFileSync, existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isMainThread, workerData } from 'node:worker_threads';
 import { type BusOptions, type Delivery, type EventBus, openBus } from 'trilha';
 
 export const BAD = 13;
@@ -17,6 +18,9 @@ const faults = {
   'forgotten await': () => (void Promise.reject(new Error('nobody awaits this')), forever()),
   'exit after SIGTERM': () => process.on('SIGTERM', () => process.exit(1)).emit('SIGTERM') && forever(),
   'exit without a failure': () => process.exit(0),
+  'run out of memory': () => {
+    for (const held: number[][] = []; ;) held.push(Array.from({ length: 100_000 }, Math.random));
+  },
 };
 
 const reactions = {
@@ -74,4 +78,5 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
   }
 }
 
-if (require.main === module) void main(...(JSON.parse(process.argv[2]) as Parameters<typeof main>));
+if (require.main === module)
+  void main(...((isMainThread ? JSON.parse(process.argv[2]) : workerData) as Parameters<typeof main>));

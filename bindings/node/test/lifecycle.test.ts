@@ -1,6 +1,7 @@
 // The decorators, and how the module starts and stops their handlers.
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { renameSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Body, Controller, Global, Inject, Injectable, Module, type ModuleMetadata, Post, Scope } from '@nestjs/common';
@@ -194,6 +195,25 @@ test('a deleted cursor stops its consumer, and is not created again behind unsee
   await until(() => warnings('consumer.cursor_invalid').length + warnings('consumer.cursor_reseeded').length > 0);
   assert.deepEqual(warnings('consumer.cursor_reseeded'), []);
 });
+
+// Windows cannot rename an open file.
+if (process.platform !== 'win32')
+  test('a consumer does not follow another log that has replaced its file, and health says so', async (t) => {
+    const seen: unknown[] = [];
+    class Billing {
+      @Consume('a', 'billing')
+      bill({ payload }: EventoConsultado) {
+        seen.push(payload);
+      }
+    }
+    const { app, store, warnings } = await start(t, { providers: [Billing] });
+    const file = store.slice('sqlite:'.length);
+    for (const suffix of ['', '-wal', '-shm']) renameSync(file + suffix, `${file}.old${suffix}`);
+    await publish((await freshBus(t, { store })).bus, 'a', 1);
+    await until(() => warnings('consumer.retrying').length > 0);
+    const { status, message } = await app.get(EventBusService).health();
+    assert.deepEqual([status, message, seen], ['down', 'the store cannot be read: STORE_REPLACED', []]);
+  });
 
 test('a lazily loaded module is refused if it has a handler', async (t) => {
   class Late {

@@ -519,8 +519,8 @@ export class EventBus {
    * become dead letters, and those to consumers and relays are left to the next process. A handler that still runs
    * then is logged as `async.call_abandoned`. End the process afterwards, or that handler can finish out of order.
    *
-   * Each worker thread opens its own bus. Terminating the thread, or process.exit(), cancels its deliveries and
-   * releases its leases.
+   * Each worker thread opens its own bus. process.exit() there cancels its deliveries and releases its leases.
+   * If the thread is terminated or runs out of memory, its running handlers use an attempt, as after a kill.
    */
   async close(timeoutMs?: number): Promise<void> {
     await this.#session.close(timeoutMs);

@@ -13,6 +13,8 @@ const REJECTION = 'unhandledRejection';
 interface Watcher {
   running(): object[];
   onCrash(): void;
+  /** An exit or a shutdown begins. The addon counts a thread that ends without this call as killed. */
+  onEnd(): void;
 }
 
 export interface CrashWatch {
@@ -79,6 +81,7 @@ const followsUncaughtError = (watcher: Watcher): boolean =>
   watcher.running().some((call) => ranAtUncaughtError.has(call));
 
 function onExit(status: number): void {
+  for (const watcher of watchers) watcher.onEnd();
   if (askedToStop || SIGNAL_STATUSES.includes(status)) return;
   for (const watcher of watchers) if (Number(status) !== 0 || followsUncaughtError(watcher)) watcher.onCrash();
 }
@@ -103,6 +106,7 @@ export function watchForCrash(watcher: Watcher): CrashWatch {
   return {
     beginShutdown() {
       if (!watchers.delete(watcher)) return;
+      watcher.onEnd();
       if (!askedToStop && followsUncaughtError(watcher)) watcher.onCrash();
       if (watchers.size === 0) stopListening();
     },

@@ -90,6 +90,7 @@ export interface Addon {
   counts(handle: Handle): Counts | Failure;
   endRetries(handle: Handle): void;
   noteCrash(handle: Handle): void;
+  expectEnd(handle: Handle): void;
   shutdown(handle: Handle, timeoutMs: number): void;
 }
 

@@ -284,6 +284,7 @@ export class Session implements Acknowledger {
     session.#crashWatch = watchForCrash({
       running: () => session.#dispatcher.runningOfWorkers(),
       onCrash: () => session.#addon.noteCrash(session.#handle),
+      onEnd: () => session.#addon.expectEnd(session.#handle),
     });
     session.#leaveSignals = closeOnStopSignal(() => session.close());
     const file = sqliteFileOf(session.#store);
