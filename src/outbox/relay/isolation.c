@@ -123,7 +123,8 @@ static trilha_status take_turn(trilha_relay_round *round, trilha_suspect_answer 
   return status;
 }
 
-/* Each of its retries would hold up the process. Its count is lowered only once, so it can still be blamed. */
+/* Whether the handler has given the suspect back in its first turn. Other messages may then run, or each retry of the
+ * suspect would hold up the process. Its crash count is lowered only once, so it can still be blamed. */
 static bool is_given_back(const trilha_relay_isolation *s) {
   return s->is_first_turn && s->lane->outcome.kind == TRILHA_LANE_SPARED && !s->lane->unhandled;
 }
