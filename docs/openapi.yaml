@@ -1018,6 +1018,8 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: by, in: query, schema: {enum: [cause]}, description: 'groups by cause, and by error only where the cause is none'}
+        - {name: error, in: query, schema: {type: string}, description: 'only dead letters with this error, or of its group'}
+        - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, failed_permanent]}}
       responses:
         '200':
           description: At most 500 groups
@@ -1076,6 +1078,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
@@ -1101,6 +1104,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
         '409': {$ref: '#/components/responses/Conflicting'}
@@ -1163,7 +1167,7 @@ paths:
       operationId: retireConsumer
       summary: Counts what a stopped consumer leaves behind, and retires it when dry_run is false
       description: >-
-        Its dead letters are dismissed and its position is kept. 409 CONSUMER_RUNNING while it runs.
+        Its dead letters are dismissed and its position is kept. 409 CONSUMER_RUNNING while it runs, or a running service declares it.
       parameters:
         - {name: colonia, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 100}}
       requestBody:
@@ -1574,8 +1578,13 @@ paths:
     get:
       operationId: listOutboxOperations
       summary: What operators did to this outbox, newest first; for tokens for all tenants
+      description: With a filter, a request scans a bounded number of rows. Continue until proximo is null.
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: action, in: query, schema: {type: string}}
+        - {name: user, in: query, schema: {type: string}}
+        - {name: from, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
+        - {name: to, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
       responses:
@@ -1813,6 +1822,7 @@ components:
         payload: {type: object}
         criado_em: {$ref: '#/components/schemas/Time'}
         payload_estado: {enum: [completo, redigido, apagado]}
+        tenant_id: {type: string, description: absent if the event has none}
     CloudEvent:
       type: object
       required: [specversion, id, source, type, time, dataschema, datacontenttype, sequence, recordedtime, payloadestado, data]
@@ -1854,7 +1864,7 @@ components:
       properties:
         reprocessados: {type: integer, minimum: 0}
         falhas: {type: integer, minimum: 0}
-        motivo: {enum: [colony paused, no live listener, nothing pending, not finished in time]}
+        motivo: {enum: [colony paused, no live listener, no handler for the type, nothing pending, not finished in time]}
         failed: {type: integer, minimum: 0, description: the same as falhas}
         reason: {type: [string, 'null'], description: the same as motivo; null where motivo is absent}
     DeadLetter:
@@ -2051,7 +2061,7 @@ components:
         next_at: {type: [string, 'null'], description: The time of the next try}
         fix: {type: [string, 'null'], description: A shell command}
         message_id: {type: string, description: One of the messages that failed}
-        cause_id: {type: string, description: 'Selects these failures, as `cause` of a bulk action'}
+        cause_id: {type: string, description: 'Selects these failures, as `cause` of a bulk action. Of a colony''s dead letters it selects those of the most frequent cause; if it is `none`, also pass the finding''s `cause` as `error`'}
         error_class: {type: string}
         error_location: {type: string}
         state: {enum: [fine, broken, unknown]}
@@ -2973,6 +2983,7 @@ components:
         colonia: {type: string, minLength: 1, maxLength: 100}
         reason: {type: string, minLength: 1, maxLength: 2000}
         error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
+        status: {enum: [pendente, failed_permanent], description: 'default: both'}
         newest_id: {type: string, pattern: '^[1-9][0-9]{0,17}$', description: 'of a dry run: leaves newer dead letters open'}
         dry_run: {type: boolean, default: true}
         cause: {$ref: '#/components/schemas/Cause'}
@@ -3112,10 +3123,12 @@ components:
         colonia: {type: string, minLength: 1, maxLength: 100}
         reason: {type: string, minLength: 1, maxLength: 2000}
         error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
+        status: {enum: [pendente, failed_permanent], description: 'default: both'}
         dry_run: {type: boolean, default: true}
         cause: {$ref: '#/components/schemas/Cause'}
         after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
         limit: {type: integer, minimum: 1, description: only the oldest so many}
+        request: {type: string, pattern: '^[1-9][0-9]{0,17}$', description: 'of an unfinished retry: starts nothing, waits again, and returns all its succeeded and failed so far'}
     DeadLettersRetried:
       type: object
       required: [selected, more, succeeded, failed, reason, dry_run]
@@ -3125,9 +3138,11 @@ components:
         more: {type: boolean, description: 'the selection has more than these'}
         succeeded: {type: integer, minimum: 0}
         failed: {type: integer, minimum: 0}
-        reason: {type: [string, 'null'], description: 'colony paused or no live listener, which change nothing; nothing pending; not finished in time; otherwise null'}
+        reason: {type: [string, 'null'], description: 'colony paused, no live listener or no handler for the type, which change nothing; nothing pending; not finished in time; otherwise null'}
         dry_run: {type: boolean}
         next: {type: string, description: 'pass it as after; absent on the last page'}
+        unhandled: {type: integer, minimum: 1, description: 'of the selected ones, those left alone because no running process handles their type'}
+        request: {type: string, description: 'the colony is still working on them, and the counts are those so far; pass it to wait for the rest'}
     PauseChanged:
       type: object
       required: [name, paused, changed]
@@ -3136,6 +3151,7 @@ components:
         name: {type: string}
         paused: {type: boolean}
         changed: {type: boolean, description: 'false if it already had this state; then nothing is audited'}
+        retired: {type: integer, minimum: 1, description: 'retired cursors of a resumed colony; each that a process still declares starts again'}
     TenantPause:
       type: object
       required: [tenant, reason]
@@ -3406,6 +3422,14 @@ components:
               tenant_id: {type: string}
               consumer: {type: string}
               message_id: {$ref: '#/components/schemas/Id'}
+        schedules:
+          type: array
+          description: those with this name, for tokens for all tenants; absent if there is none
+          items:
+            type: object
+            required: [source, name]
+            additionalProperties: false
+            properties: {source: {type: string}, name: {type: string}}
         unsearched:
           type: array
           items:
@@ -3452,7 +3476,7 @@ components:
           items: {$ref: '#/components/schemas/OutboxSchedule'}
     OutboxSchedule:
       type: object
-      required: [name, cron, time_zone, last_at, last_message_id, next_at, state]
+      required: [name, cron, time_zone, last_at, last_message_id, next_at, succeeded_at, stuck_message_id, state]
       additionalProperties: false
       properties:
         name: {type: string}
@@ -3461,7 +3485,9 @@ components:
         last_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
         last_message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}]}
         next_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
-        state: {type: string, enum: [scheduled, waiting, overdue], description: '`waiting`: the last occurrence waits for an earlier one; `overdue`: `next_at` passed over a minute ago'}
+        succeeded_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}], description: when an occurrence last reached all its destinations}
+        stuck_message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}], description: 'the occurrence that fails, or that the last one waits for'}
+        state: {type: string, enum: [scheduled, waiting, failing, overdue], description: '`failing`: an occurrence retries or is dead, and none has succeeded since; `waiting`: the last occurrence waits for an earlier one; `overdue`: `next_at` passed over a minute ago'}
     OutboxCancelled:
       type: object
       required: [message_id, cancelled]

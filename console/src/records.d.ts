@@ -25,6 +25,8 @@ export interface Event {
   payload: string;
   criado_em: string;
   payload_estado: 'completo' | 'redigido' | 'apagado';
+  /** absent if the event has none */
+  tenant_id?: string;
 }
 
 export interface CloudEvent {
@@ -61,7 +63,7 @@ export interface CloudEvent {
 export interface Reprocessed {
   reprocessados: number;
   falhas: number;
-  motivo?: 'colony paused' | 'no live listener' | 'nothing pending' | 'not finished in time';
+  motivo?: 'colony paused' | 'no live listener' | 'no handler for the type' | 'nothing pending' | 'not finished in time';
   /** the same as falhas */
   failed: number;
   /** the same as motivo; null where motivo is absent */
@@ -245,7 +247,10 @@ export interface Finding {
   fix: string | null;
   /** One of the messages that failed */
   message_id?: string;
-  /** Selects these failures, as `cause` of a bulk action */
+  /**
+   * Selects these failures, as `cause` of a bulk action. Of a colony's dead letters it selects those of the most
+   * frequent cause; if it is `none`, also pass the finding's `cause` as `error`
+   */
   cause_id?: string;
   error_class?: string;
   error_location?: string;
@@ -1043,11 +1048,18 @@ export interface DeadLettersRetried {
   more: boolean;
   succeeded: number;
   failed: number;
-  /** colony paused or no live listener, which change nothing; nothing pending; not finished in time; otherwise null */
+  /**
+   * colony paused, no live listener or no handler for the type, which change nothing; nothing pending; not finished in
+   * time; otherwise null
+   */
   reason: string | null;
   dry_run: boolean;
   /** pass it as after; absent on the last page */
   next?: string;
+  /** of the selected ones, those left alone because no running process handles their type */
+  unhandled?: number;
+  /** the colony is still working on them, and the counts are those so far; pass it to wait for the rest */
+  request?: string;
 }
 
 export interface PauseChanged {
@@ -1055,6 +1067,8 @@ export interface PauseChanged {
   paused: boolean;
   /** false if it already had this state; then nothing is audited */
   changed: boolean;
+  /** retired cursors of a resumed colony; each that a process still declares starts again */
+  retired?: number;
 }
 
 export interface TenantPauseChanged {
@@ -1288,6 +1302,11 @@ export interface OutboxFound {
     consumer: string;
     message_id: string;
   }[];
+  /** those with this name, for tokens for all tenants; absent if there is none */
+  schedules?: {
+    source: string;
+    name: string;
+  }[];
   unsearched: {
     source: string;
     code: string;
@@ -1333,8 +1352,15 @@ export interface OutboxSchedule {
   last_at: string | null;
   last_message_id: string | null;
   next_at: string | null;
-  /** `waiting`: the last occurrence waits for an earlier one; `overdue`: `next_at` passed over a minute ago */
-  state: 'scheduled' | 'waiting' | 'overdue';
+  /** when an occurrence last reached all its destinations */
+  succeeded_at: string | null;
+  /** the occurrence that fails, or that the last one waits for */
+  stuck_message_id: string | null;
+  /**
+   * `failing`: an occurrence retries or is dead, and none has succeeded since; `waiting`: the last occurrence waits for
+   * an earlier one; `overdue`: `next_at` passed over a minute ago
+   */
+  state: 'scheduled' | 'waiting' | 'failing' | 'overdue';
 }
 
 export interface OutboxCancelled {

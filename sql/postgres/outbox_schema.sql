@@ -734,6 +734,11 @@ CREATE FUNCTION billing.outbox_occurrence_runs(p_message uuid) RETURNS boolean
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_occurrences(p_name text) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_id bigint, destinations bigint, succeeded_at timestamp with time zone)
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1424,6 +1429,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_schedule_read(text, text, text, uuid)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_schedule_advance(text, text, text, timestamptz, timestamptz, text, text, text, text, text, text, text, text)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_schedules(bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_occurrences(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_schedule_outcome(text)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_story_messages(jsonb, jsonb)', 'operator,reader', 'EXECUTE', ''),
@@ -1636,6 +1643,11 @@ CREATE FUNCTION billing.outbox_schedule_advance(p_name text, p_cron text, p_time
 CREATE FUNCTION billing.outbox_schedule_holds(p_name text) RETURNS boolean
     LANGUAGE plpgsql STABLE STRICT
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_schedule_outcome(p_name text, OUT succeeded_at timestamp with time zone, OUT failed_message_id uuid, OUT awaited_message_id uuid) RETURNS record
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_schedule_read(p_name text, p_cron text, p_time_zone text, p_id_seed uuid, OUT is_in_force boolean, OUT now_us bigint, OUT done_us bigint, OUT next_us bigint) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2916,7 +2928,8 @@ CREATE TABLE billing.outbox_schedule (
     next_at timestamp with time zone,
     last_at timestamp with time zone,
     last_message_id uuid,
-    awaited_message_id uuid
+    awaited_message_id uuid,
+    succeeded_at timestamp with time zone
 );
 ALTER TABLE billing.outbox_service_change ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_service_change_id_seq

@@ -1227,6 +1227,19 @@ JOIN billing_outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move
 LEFT JOIN billing_outbox_destination former ON former.name = c.destination_name
 WHERE m.since_us IS NULL;
 
+CREATE VIEW billing_outbox_occurrence AS
+SELECT s.name, m.message_id, m.aggregate_id, (
+    SELECT iif(count(*) = count(y.delivered_us), max(y.delivered_us), NULL)
+    FROM billing_outbox_destination t
+    LEFT JOIN billing_outbox_delivery y ON y.aggregate_id = m.aggregate_id AND y.destination = t.destination
+        AND m.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+    WHERE (m.destinations >> t.destination) & 1 = 1 AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_operation o
+        WHERE o.message_id = m.message_id AND +o.action = 'trilha.outbox-message.discarded')) AS succeeded_us
+FROM billing_outbox_schedule s
+CROSS JOIN billing_outbox_message m ON m.message_id IN (s.last_message_id, s.awaited_message_id);
+
 CREATE TABLE billing_outbox_operation (
     id                 INTEGER NOT NULL PRIMARY KEY,
     at_us              INTEGER NOT NULL,
@@ -1761,7 +1774,7 @@ CREATE TABLE billing_outbox_schedule (
     next_us            INTEGER,
     last_us            INTEGER,
     last_message_id    TEXT,
-    awaited_message_id TEXT,
+    awaited_message_id TEXT, succeeded_us INTEGER,
     CONSTRAINT outbox_schedule_pkey PRIMARY KEY (name)
 ) STRICT, WITHOUT ROWID;
 

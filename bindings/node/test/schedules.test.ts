@@ -234,7 +234,7 @@ test('while one handler retries only the latest occurrence waits, and a dead let
   await until(async () => {
     const { state, last_at } = (await listed()) ?? {};
     last = Date.parse(last_at ?? '');
-    return state === 'waiting' && last >= Date.parse(first ?? '') + 2000;
+    return state === 'failing' && last >= Date.parse(first ?? '') + 2000;
   });
   assert.deepEqual([times(), await stored()], [[first], 1]);
   permanent = true;
@@ -281,7 +281,10 @@ test("a copy has its own occurrences, which do not wait for the original's", asy
   const { store, start, times, hooks, listed } = await open(t);
   hooks.before = () => assert.fail('it retries');
   const original = await start(schedule(EVERY_SECOND));
-  await until(async () => (await listed())?.state === 'waiting');
+  await until(async () => {
+    const { state, stuck_message_id, last_message_id } = (await listed()) ?? {};
+    return state === 'failing' && stuck_message_id !== last_message_id;
+  });
   await original.close();
   const inherited = Date.parse((await listed())?.last_at ?? '');
   hooks.before = undefined;

@@ -6,23 +6,25 @@ import { causeView } from '../core/cause.js';
 import { DRY_RUN, countsOrNone } from '../core/dialog.js';
 import { parseBound } from '../core/time.js';
 import { code, e, facts } from '../core/view.js';
-import { deadLetters, events, number, t } from '../core/words.js';
+import { deadLetters, events, number, stateName, t } from '../core/words.js';
 
 /** @param {Values} v @param {string} verb */
 const consumer = (v, verb) => `${V1}/consumers/${encodeURIComponent(v.colonia)}/${verb}`;
 
-/** A consumer must finish a page within one request, so pages follow its speed. */
+/** Stop takes effect after the current page, so pages follow the consumer's speed. */
 const FIRST_PAGE_ROWS = 10,
   PAGE_ROWS_MAX = 2000,
   PAGE_MS = 4000;
 
 /** @param {Values} v */
-export const groupSelection = ({ colonia, cause, error }) => ({ colonia, cause, error });
+export const groupSelection = ({ colonia, cause, error, status }) => ({ colonia, cause, error, status });
 /** @param {Values} v */
 export const groupFacts = (v) =>
   facts(
     [t('Colony', 'Colônia'), v.colonia],
     [t('Cause', 'Causa'), causeView(v) || code(v.error || v.cause) || t('any', 'qualquer uma')],
+    [t('Error', 'Erro'), v.error_class && code(v.error)],
+    [t('State', 'Estado'), v.status && stateName(v.status)],
   );
 /** @param {Values} v @param {object} members @returns {Promise<DeadLettersRetried>} */
 const retryPage = (v, members) => post(`${V1}/dead-letters/retry`, { ...groupSelection(v), ...members });
@@ -42,15 +44,41 @@ function throwIfRefused(reason) {
     );
 }
 
-/** @param {Pick<DeadLettersRetried, 'succeeded' | 'failed' | 'reason'>} result */
-function retried({ succeeded, failed, reason }) {
-  throwIfRefused(reason);
+/** @param {number} n */
+const unhandledText = (n) =>
+  n > 0
+    ? t(
+        ` No running process of this colony handles the type of ${deadLetters(n)}. Start one that does, or dismiss.`,
+        ` Nenhum processo desta colônia em execução trata o tipo de ${deadLetters(n)}. Inicie um que o trate ou dispense.`,
+      )
+    : '';
+
+/** Waits until the colony has finished a page, or until `goesOn` is false.
+ * @param {Values} v @param {DeadLettersRetried} page @param {(tried: number) => boolean} goesOn */
+async function finish(v, page, goesOn) {
+  throwIfRefused(page.reason);
+  while (page.request && goesOn(page.succeeded + page.failed)) {
+    const { succeeded, failed, reason, request } = await retryPage(v, {
+      request: page.request,
+      reason: v.reason,
+      dry_run: false,
+    });
+    Object.assign(page, { succeeded, failed, reason, request });
+  }
+  return page;
+}
+
+/** @param {Pick<DeadLettersRetried, 'succeeded' | 'failed' | 'reason' | 'unhandled'>} result */
+function retried({ succeeded, failed, reason, unhandled = 0 }) {
+  if (reason === 'no handler for the type') throw new Error(unhandledText(unhandled).trim());
   if (reason === 'nothing pending') return t('Nothing was left to retry.', 'Não havia mais nada a repetir.');
   return (
     t(
       `Resolved: ${number(succeeded)}. Failed again: ${number(failed)}.`,
       `Resolvidas: ${number(succeeded)}. Falharam de novo: ${number(failed)}.`,
-    ) + (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '')
+    ) +
+    unhandledText(unhandled) +
+    (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '')
   );
 }
 
@@ -75,51 +103,64 @@ export const logActions = {
       `O handler de ${v.colonia} recebe este evento de novo.`,
     ),
     confirm: t('Retry', 'Repetir'),
-    run: async () => retried(await post(`${V1}/dead-letters/${v.id}/retry`, { reason: v.reason })),
+    async run(progress) {
+      const page = await post(`${V1}/dead-letters/${v.id}/retry`, { reason: v.reason });
+      return retried(await finish(v, page, (tried) => progress(tried, 1)));
+    },
   }),
   retryDeadLetters: (v) => ({
     title: t('Retry dead letters', 'Repetir dead letters'),
     text: groupFacts(v),
     confirm: t('Retry', 'Repetir'),
     async preview(progress) {
-      let total = 0;
+      let total = 0,
+        unhandled = 0;
       for (let after = '0'; after && progress(total);) {
         const page = await retryPage(v, { after, ...DRY_RUN });
         total += page.selected;
+        unhandled += page.unhandled ?? 0;
         after = page.next ?? '';
       }
-      Object.assign(v, { total: String(total), after: '0', done: '0', succeeded: '0', failed: '0' });
-      return { possible: total > 0, body: [t('This retries ', 'Isto repete '), e('strong', deadLetters(total)), '.'] };
+      Object.assign(v, { total: String(total), after: '0', done: '0', succeeded: '0', failed: '0', unhandled: '0' });
+      return {
+        possible: total > unhandled,
+        body: [
+          t('This retries ', 'Isto repete '),
+          e('strong', deadLetters(total - unhandled)),
+          '.',
+          unhandledText(unhandled),
+        ],
+      };
     },
     async run(progress) {
       const total = Number(v.total);
-      /** @param {string | null} reason */
-      const tally = (reason) =>
-        countsOrNone(v, retried({ succeeded: Number(v.succeeded), failed: Number(v.failed), reason }));
+      let reason = null;
       // After a failure, the button continues at the page that failed.
-      for (let rows = FIRST_PAGE_ROWS; v.after && Number(v.done) < total && progress(Number(v.done), total);) {
-        const begun = performance.now();
-        const page = await retryPage(v, {
-          after: v.after,
-          limit: Math.min(rows, total - Number(v.done)),
-          reason: v.reason,
-          dry_run: false,
+      for (
+        let rows = FIRST_PAGE_ROWS;
+        !reason && v.after && Number(v.done) < total && progress(Number(v.done), total);
+      ) {
+        const begun = performance.now(),
+          limit = Math.min(rows, total - Number(v.done));
+        const begin = await retryPage(v, { after: v.after, limit, reason: v.reason, dry_run: false });
+        const page = await finish(v, begin, (tried) => progress(Number(v.done) + tried, total)).catch((error) => {
+          if (begin.request) v.uncertain = 'yes';
+          throw error;
         });
-        throwIfRefused(page.reason);
         if (page.selected === 0) break;
         rows = Math.min(PAGE_ROWS_MAX, Math.ceil((rows * PAGE_MS) / (performance.now() - begun)));
-        v.done = String(Number(v.done) + page.selected);
-        v.succeeded = String(Number(v.succeeded) + page.succeeded);
-        v.failed = String(Number(v.failed) + page.failed);
+        const { selected: done, succeeded, failed, unhandled = 0 } = page;
+        for (const [name, n] of Object.entries({ done, succeeded, failed, unhandled }))
+          v[name] = String(Number(v[name]) + n);
         v.after = page.next ?? '';
-        // A page may hold only types that no running process handles.
-        if (!page.reason || page.reason === 'nothing pending') continue;
-        const left = total - Number(v.done);
-        return (
-          tally(page.reason) + (left > 0 ? t(` Not started: ${number(left)}.`, ` Não iniciadas: ${number(left)}.`) : '')
-        );
+        if (page.reason === 'not finished in time') reason = page.reason;
       }
-      return tally(null);
+      const left = total - Number(v.done),
+        [succeeded, failed, unhandled] = [v.succeeded, v.failed, v.unhandled].map(Number);
+      return (
+        countsOrNone(v, retried({ succeeded, failed, unhandled, reason })) +
+        (left > 0 ? t(` Not started: ${number(left)}.`, ` Não iniciadas: ${number(left)}.`) : '')
+      );
     },
   }),
   pauseConsumer: (v) => ({
@@ -135,7 +176,13 @@ export const logActions = {
     title: t(`Resume ${v.colonia}`, `Retomar ${v.colonia}`),
     text: t('Its consumers continue from their cursors.', 'Os consumidores continuam de onde pararam.'),
     confirm: t('Resume', 'Retomar'),
-    run: () => post(consumer(v, 'resume'), { reason: v.reason }).then(() => t('Colony resumed.', 'Colônia retomada.')),
+    run: async () =>
+      (await post(consumer(v, 'resume'), { reason: v.reason })).retired
+        ? t(
+            'Colony resumed. Each of its retired consumers that a process still declares starts again.',
+            'Colônia retomada. Cada consumidor aposentado dela que um processo ainda declare volta a executar.',
+          )
+        : t('Colony resumed.', 'Colônia retomada.'),
   }),
   moveCursor: (v) => ({
     title: t('Move the cursor', 'Mover o cursor'),

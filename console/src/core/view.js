@@ -33,18 +33,20 @@ export const button = (label, onClick, kind = '') => h(`button.${kind}`, { type:
 export const code = (text) => text && e('code', text);
 /** @param {Children} text */
 export const note = (text) => text && e('div.note', text);
-/** A sentence of the server: backticks mark code, and times move to the reader's zone. @param {string | null | undefined} text */
+/** @param {string | null | undefined} text backticks mark code @param {(part: string) => string} plain */
+const marked = (text, plain) => text?.split(/`([^`]+)`/).map((part, i) => (i % 2 ? code(part) : plain(part)));
+/** A sentence of the server, whose times move to the reader's zone. A time inside a name stays, so that a search finds it.
+ * @param {string | null | undefined} text */
 export const prose = (text) =>
-  text
-    ?.split(/`([^`]+)`/)
-    .map((part, i) => (i % 2 ? code(part) : part.replace(/\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, localTime)));
-/** A stored error in the reader's language, with the console's way to reveal a hidden one. @param {string | null | undefined} text */
-export const errorText = (text) =>
-  prose(
-    localText(text)?.replace(/: \w+ `trilha outbox show ID [^`]*`$/, () =>
-      t(': an operator can reveal it', ': um operador pode revelá-lo'),
-    ),
+  marked(text, (part) => part.replace(/(?<![^\s(])\d{4}-\d\d-\d\dT[\d:.]+Z(?![^\s).,;:])/g, localTime));
+/** @param {string | null | undefined} text */
+const withReveal = (text) =>
+  localText(text)?.replace(/: \w+ `trilha outbox show ID [^`]*`$/, () =>
+    t(': an operator can reveal it', ': um operador pode revelá-lo'),
   );
+/** A stored error in the reader's language, with the console's way to reveal a hidden one. Its times stay, so that a
+ * filter finds it. @param {string | null | undefined} text */
+export const errorText = (text) => marked(withReveal(text), String);
 /** @param {string} name a state of the API */
 export const badge = (name) => e(`span.badge.${STATES.get(name)?.[2] ?? ''}`, stateName(name));
 /** @param {string | null | undefined} time */
@@ -99,7 +101,15 @@ export const facts = (...pairs) =>
 
 /** @param {ApiError} error */
 export const failure = (error) =>
-  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', errorText(error.message), ' ', code(error.code));
+  h(
+    'p.failure',
+    { role: 'alert' },
+    e('strong', error.summary),
+    ' ',
+    prose(withReveal(error.message)),
+    ' ',
+    code(error.code),
+  );
 
 /** Draws a resource once it is there. After a transient failure the last data stays, dimmed.
  * @template T @param {Resource<T>} resource @param {(data: T) => Children} draw */
@@ -128,11 +138,21 @@ export function jsonBlock(text) {
   return h('pre', { tabIndex: 0 }, parts, shown.slice(at));
 }
 
-/** An apostrophe keeps a spreadsheet from running a cell as a formula, and from rounding a long integer.
- * @param {string | number | null | undefined} value */
-function csvCell(value) {
-  const text = String(value ?? '').replace(/(^|[;\t\r\n])(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'");
-  return `"${/^[\t\r]|^\d{16,}$/.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`;
+/** An apostrophe keeps a spreadsheet from running a cell as a formula, and from rounding a long integer. Some spreadsheets
+ * also begin a cell after a semicolon or a line break, which matters only if the row can call something.
+ * @param {(string | number | null | undefined)[]} values */
+function csvRow(values) {
+  const texts = values.map((value) => String(value ?? '')),
+    inner = /[;\t\r\n](?=[\s"]*[=+\-@＝＋－＠])/g,
+    canCall = /[(|（]/.test(texts.join());
+  const cells = texts.map((text) => {
+    // In JSON, an escape keeps the value.
+    const safe = canCall
+      ? text.replace(inner, (mark) => (mark === ';' && /^[{[]"/.test(text) ? '\\u003b' : `${mark}'`))
+      : text;
+    return `"${/^[\t\r]|^[\s"]*[=+\-@＝＋－＠]|^\d{16,}$/.test(text) ? "'" : ''}${safe.replaceAll('"', '""')}"`;
+  });
+  return `${cells.join(',')}\r\n`;
 }
 
 /** @template Row @param {Row[]} rows @param {Column<Row>[]} columns */
@@ -140,9 +160,7 @@ function download(rows, columns) {
   const kept = columns.filter((column) => column.title && column.value);
   const lines = [kept.map((column) => column.title), ...rows.map((row) => kept.map((column) => column.value?.(row)))];
   const anchor = document.createElement('a');
-  anchor.href = URL.createObjectURL(
-    new Blob(['\ufeff', ...lines.map((line) => line.map(csvCell).join(',') + '\r\n')], { type: 'text/csv' }),
-  );
+  anchor.href = URL.createObjectURL(new Blob(['\ufeff', ...lines.map(csvRow)], { type: 'text/csv' }));
   anchor.download = `trilha-${screenName() || 'overview'}.csv`;
   anchor.click();
   setTimeout(URL.revokeObjectURL, 60_000, anchor.href);

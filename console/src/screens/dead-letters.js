@@ -84,17 +84,24 @@ export const deadLetterList = (page) =>
     (row) => row.id,
   );
 
+/** The screen's filters that narrow every group. */
+function narrowing() {
+  const { error = '', status = '' } = query();
+  return { error, status: status === 'unresolved' ? '' : status };
+}
+
 /** Dead letters without a class are grouped by their text. @param {DeadLetterGroup} group */
 const selectionOf = ({ colonia, cause = '', error_class, error }) => ({
+  ...narrowing(),
   colonia,
   cause,
-  error: error_class ? '' : error,
+  ...(!error_class && { error }),
 });
 
 /** A colony's dead letters within the screen's filters. @param {string} colonia @param {DeadLetterGroup[]} groups */
 function filtered(colonia, groups) {
-  const { cause = '', error = '' } = query();
-  return { ...(cause && causeValues(groups[0])), colonia, cause, error };
+  const { cause = '' } = query();
+  return { ...(cause && causeValues(groups[0])), ...narrowing(), colonia, cause };
 }
 
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
@@ -134,7 +141,9 @@ const colonyCard = (colonia, groups) =>
       (group) => `${group.cause} ${selectionOf(group).error}`,
     ),
     actionButton(
-      query().cause || query().error ? t('Retry all', 'Repetir todas') : t('Retry colony', 'Repetir colônia'),
+      query().cause || query().error || narrowing().status
+        ? t('Retry all', 'Repetir todas')
+        : t('Retry colony', 'Repetir colônia'),
       'retryDeadLetters',
       filtered(colonia, groups),
     ),
@@ -142,9 +151,9 @@ const colonyCard = (colonia, groups) =>
   );
 
 export function deadLetters() {
-  const { cause, error, status = 'unresolved' } = query();
+  const { cause, status = 'unresolved' } = query();
   /** @type {Resource<Page<DeadLetterGroup>>} */
-  const groups = use(`${V1}/dead-letters/groups`, { ...pick('colonia'), by: 'cause' });
+  const groups = use(`${V1}/dead-letters/groups`, { ...pick('colonia'), ...narrowing(), by: 'cause' });
   return [
     heading(
       'Dead letters',
@@ -163,10 +172,9 @@ export function deadLetters() {
         options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved', 'dismissed'),
       },
     ),
-    // A group's buttons take all its unresolved dead letters, whatever their state.
-    status === 'unresolved' &&
+    ['unresolved', 'pendente', 'failed_permanent'].includes(status) &&
       loaded(groups, ({ linhas }) => {
-        const shown = linhas.filter((group) => (!error || group.error === error) && (!cause || group.cause === cause));
+        const shown = linhas.filter((group) => !cause || group.cause === cause);
         return [...new Set(shown.map((group) => group.colonia))].map((colonia) =>
           colonyCard(
             colonia,

@@ -4,8 +4,22 @@
 /** @import { Action, Values } from '../core/dialog.js' */
 import { ONCE, PAGE_ROWS, outbox, post, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, pick } from '../core/state.js';
-import { card, code, e, exactly, facts, filters, heading, list, shortId, stateColumn, table } from '../core/view.js';
+import { currentSource, currentTenant, href, pick } from '../core/state.js';
+import {
+  badge,
+  card,
+  code,
+  e,
+  exactly,
+  facts,
+  filters,
+  heading,
+  link,
+  list,
+  shortId,
+  stateColumn,
+  table,
+} from '../core/view.js';
 import { number, t } from '../core/words.js';
 import { scope, tenantFilter } from './messages.js';
 
@@ -48,8 +62,8 @@ function warnings({ linhas }) {
   ];
 }
 
-/** @param {OutboxSchedule[]} rows */
-function schedules(rows) {
+/** @param {string} source @param {OutboxSchedule[]} rows */
+function schedules(source, rows) {
   return [
     rows.some((row) => row.state === 'overdue') &&
       e(
@@ -65,10 +79,17 @@ function schedules(rows) {
         rows,
         [
           { title: t('Schedule', 'Agendamento'), value: (row) => row.name },
-          stateColumn((row) => row.state),
+          {
+            title: t('State', 'Estado'),
+            show: ({ state, stuck_message_id: id }) => [
+              state === 'failing' ? e('span.badge.bad', t('Failing', 'Com falha')) : badge(state),
+              id && e('div', link(href('story', { source, id }), t('Stuck occurrence', 'Ocorrência travada'))),
+            ],
+          },
           { title: 'Cron', value: (row) => row.cron, show: (row) => code(row.cron) },
           { title: t('Time zone', 'Fuso horário'), value: (row) => row.time_zone },
-          { title: t('Last', 'Última'), value: (row) => row.last_at, show: (row) => exactly(row.last_at) },
+          { title: t('Last success', 'Último sucesso'), show: (row) => exactly(row.succeeded_at) ?? '–' },
+          { title: t('Last due', 'Último horário'), value: (row) => row.last_at, show: (row) => exactly(row.last_at) },
           { title: t('Next', 'Próxima'), value: (row) => row.next_at, show: (row) => exactly(row.next_at) },
           {
             title: t('Last message', 'Última mensagem'),
@@ -103,7 +124,7 @@ export function delayedList() {
       ),
       scope(),
     ),
-    !!page.data?.schedules?.length && schedules(page.data.schedules),
+    !!page.data?.schedules?.length && schedules(source, page.data.schedules),
     filters(
       ...tenantFilter(),
       { name: 'key', label: t('Key', 'Chave') },

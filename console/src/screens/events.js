@@ -89,6 +89,7 @@ export function eventList() {
           { title: 'Id', kind: 'export', value: (row) => row.event_id },
           { title: t('Type', 'Tipo'), value: (row) => row.tipo },
           { title: t('Origin', 'Origem'), value: (row) => row.origem },
+          { title: 'Tenant', kind: 'export', value: (row) => row.tenant_id },
           {
             title: 'Payload',
             kind: 'wide',

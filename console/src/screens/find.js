@@ -1,5 +1,5 @@
-// What a text names: an event, a story or a message by its id, an aggregate by its key or name, or a delayed
-// message by its key.
+// What a text names: an event, a story or a message by its id, an aggregate by its key or name, a delayed
+// message by its key, or a schedule by its name.
 /** @import { Event, OutboxFound } from '../records.js' */
 /** @import { ComponentChildren as Children } from '../vendor/preact.js' */
 /** @import { Page, Resource } from '../core/api.js' */
@@ -134,10 +134,19 @@ const inboxHit = ({ source, tenant_id: tenant, consumer, message_id }) => ({
 function outboxes(text) {
   /** @type {Resource<OutboxFound>} */
   const resource = use(`${V1}/outbox/find`, { text }, ONCE),
-    { linhas = [], inbox = [], unsearched = [], more = false } = resource.data ?? {};
+    { linhas = [], inbox = [], schedules = [], unsearched = [], more = false } = resource.data ?? {};
   return {
     resource,
-    hits: [...linhas.map(outboxHit), ...inbox.map(inboxHit)],
+    hits: [
+      ...schedules.map(({ source, name }) => ({
+        source,
+        kind: t('Schedule', 'Agendamento'),
+        target: href('delayed', { source }),
+        content: name,
+      })),
+      ...linhas.map(outboxHit),
+      ...inbox.map(inboxHit),
+    ],
     caveat: [
       more &&
         linhas.length === 0 &&
@@ -170,6 +179,12 @@ function results(text) {
     ...(sources.length > 0 ? [outboxes(text)] : []),
     ...(seesLog() ? aggregatesNamed(text).map(eventsByAggregate) : []),
   ];
+  // The outboxes' search tries the other cases itself.
+  if (seesLog() && searches.every(({ resource, hits }) => (resource.data || resource.error) && hits.length === 0))
+    for (const name of aggregatesNamed(text))
+      for (const key of new Set([name.aggregate_key.toUpperCase(), name.aggregate_key.toLowerCase()]))
+        if (key !== name.aggregate_key)
+          searches.push({ ...eventsByAggregate({ ...name, aggregate_key: key }), caveat: null });
   const hits = searches
       .flatMap((search) => search.hits)
       .filter((hit, i, all) => all.findIndex(({ target }) => target === hit.target) === i),
@@ -190,7 +205,10 @@ function results(text) {
         ],
         errors.length + caveats.length > 0
           ? t('Nothing found so far.', 'Nada encontrado até aqui.')
-          : t('Nothing has this id or aggregate key.', 'Nada tem este id ou esta chave de agregado.'),
+          : t(
+              'Nothing has this id or aggregate key. A key in mixed case must match exactly.',
+              'Nada tem este id ou esta chave de agregado. Uma chave que mistura maiúsculas e minúsculas deve ser exata.',
+            ),
       ),
     ),
     errors.slice(0, 1).map(failure),

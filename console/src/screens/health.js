@@ -63,6 +63,7 @@ function remedy(finding, name) {
     thrown = causeValues(finding.cause_id ? { ...finding, cause: finding.cause_id } : {}),
     lanes = { ...to, ...thrown, code: cause ?? '', tenant: tenant ?? '' },
     colony = { colonia: colonia ?? '' },
+    letters = { ...colony, status: finding.kind === 'dead_letters' ? 'pendente' : 'failed_permanent' },
     where = { instance: instance ?? '', part: part ?? '' };
   switch (name) {
     // Without a code the dialogs would select the dead lanes of every cause.
@@ -81,12 +82,12 @@ function remedy(finding, name) {
     case 'resume_consumer':
       return actionButton(t('Resume', 'Retomar'), 'resumeConsumer', colony);
     case 'retry_dead_letters':
-      return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', { ...colony, ...thrown });
+      return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', letters);
     case 'dismiss_dead_letters':
       return actionButton(
         t('Dismiss all', 'Dispensar todas'),
         'dismissDeadLetters',
-        { ...colony, ...thrown },
+        { ...letters, ...thrown, error: finding.error_class ? '' : (finding.cause ?? '') },
         'danger',
       );
     case 'retire_consumer':

@@ -135,8 +135,8 @@ export const messageList = (source, page) =>
     (row) => row.message_id,
   );
 
-/** @param {string} source @param {Resource<Page<OutboxOperation>>} page */
-export const operationList = (source, page) =>
+/** @param {string} source @param {Resource<Page<OutboxOperation>>} page @param {string} [nothing] */
+export const operationList = (source, page, nothing) =>
   list(
     page,
     [
@@ -160,7 +160,7 @@ export const operationList = (source, page) =>
         show: (row) => [row.reason, note(row.reconciliation)],
       },
     ],
-    t('No operator has acted on this outbox.', 'Nenhuma ação de operador neste outbox.'),
+    nothing ?? t('No operator has acted on this outbox.', 'Nenhuma ação de operador neste outbox.'),
   );
 
 export function messageSearch() {

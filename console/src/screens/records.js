@@ -282,9 +282,31 @@ function logTrail() {
   ];
 }
 
-/** @param {string} source @param {number} limite @returns {Resource<Page<OutboxOperation>>} */
-const useOperations = (source, limite) =>
-  use(outbox(source, 'operations'), { ...pick('apos'), limite }, AUDIT_REFRESH_MS);
+/** @param {string} source @param {import('../core/state.js').Parameters} parameters @returns {Resource<Page<OutboxOperation>>} */
+const useOperations = (source, parameters) => useSearch(outbox(source, 'operations'), parameters, AUDIT_REFRESH_MS);
+
+/** @param {string} source */
+function outboxTrail(source) {
+  const fields = [
+    { name: 'user', label: t('Who', 'Quem') },
+    { name: 'action', label: t('Action', 'Ação') },
+    ...timeFilters('from', 'to'),
+  ];
+  const filter = filterValues(fields),
+    page = useOperations(source, { ...pick('apos'), ...filter });
+  const suggestions = [...new Set(page.data?.linhas.map((row) => row.action))];
+  return [
+    filters(...fields.map((field) => (field.name === 'action' ? { ...field, suggestions } : field))),
+    card(
+      null,
+      operationList(
+        source,
+        page,
+        Object.values(filter).some(Boolean) ? t('No entry matches.', 'Nenhum registro encontrado.') : undefined,
+      ),
+    ),
+  ];
+}
 
 /** The newest rows of a list whose pages are on another tab. @template Row @param {Resource<Page<Row>>} page */
 const withoutPages = ({ data, error }) => ({ error, data: data && { linhas: data.linhas } });
@@ -296,7 +318,7 @@ function newestOfBoth(source) {
   return [
     card(
       `Outbox ${source}`,
-      operationList(source, withoutPages(useOperations(source, NEWEST_ROWS))),
+      operationList(source, withoutPages(useOperations(source, { limite: NEWEST_ROWS }))),
       link(here({ view: 'outbox' }), t('All actions on the outbox', 'Todas as ações no outbox')),
     ),
     card(
@@ -318,10 +340,6 @@ export function audit() {
       hasBoth && tabs(['', t('Newest', 'Recentes')], ['outbox', 'Outbox'], ['log', t('Event log', 'Log de eventos')]),
       view !== 'log' && scope(),
     ),
-    view === 'log'
-      ? logTrail()
-      : view === 'outbox'
-        ? card(null, operationList(source, useOperations(source, PAGE_ROWS)))
-        : newestOfBoth(source),
+    view === 'log' ? logTrail() : view === 'outbox' ? outboxTrail(source) : newestOfBoth(source),
   ];
 }

@@ -158,7 +158,7 @@ export function types() {
   if (tipo) return oneType(tipo);
   /** @type {Resource<Page<EventType>>} */
   const { data, error } = use(`${V1}/event-types`, {}, ONCE);
-  const matching = data?.linhas.filter((row) => row.tipo.includes(name));
+  const matching = data?.linhas.filter((row) => row.tipo.toLowerCase().includes(name.toLowerCase()));
   const page = matching && {
     linhas: matching.slice(first, first + TYPES_SHOWN),
     proximo: matching.length > first + TYPES_SHOWN ? String(first + TYPES_SHOWN) : null,

@@ -116,6 +116,147 @@ BEGIN
 END
 $$;
 
+-- source: core/copy_detach 50a6814f312dc9c749b14e01176aa3c15a3468e00056044d90a293227b9011c3
+
+-- Counts what a copy has inherited besides cursors, and unless p_dry_run closes it. Only for the log's owner. Locks the
+-- rows that it changes.
+CREATE OR REPLACE FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, p_last bigint,
+    OUT letters bigint, OUT requests bigint, OUT colonies bigint)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+BEGIN
+    SELECT count(*) INTO letters FROM core.dead_letter_queue d WHERE d.status <> 'resolved';
+    SELECT count(DISTINCT r.request)
+    INTO requests
+    FROM core.reprocess_request r
+    WHERE r.status IN ('open', 'taken');
+    SELECT count(DISTINCT k.colonia) INTO colonies FROM core.kafka_position k;
+    IF p_dry_run THEN RETURN; END IF;
+    INSERT INTO core.copy_detached (last_sequence, archive_claim)
+    SELECT p_last, coalesce(max(c.confirmed), 0)
+    FROM core.archive_claim c;
+    DELETE FROM core.dead_letter_lease;
+    INSERT INTO core.dead_letter_dismissal (dead_letter_id, user_name, reason)
+    SELECT d.id, p_user, p_reason
+    FROM core.dead_letter_queue d
+    WHERE d.status <> 'resolved'
+    ON CONFLICT DO NOTHING;
+    UPDATE core.dead_letter_queue d
+    SET status = 'resolved', resolvido_em = clock_timestamp()
+    WHERE d.status <> 'resolved';
+    UPDATE core.reprocess_request r
+    SET status = 'withdrawn'
+    WHERE r.status IN ('open', 'taken');
+    UPDATE core.consumer_lease l
+    SET working_token = NULL, running_sequence = NULL, running_since = NULL;
+    INSERT INTO core.consumer_pause (colonia, user_name, reason)
+    SELECT DISTINCT k.colonia, p_user, p_reason
+    FROM core.kafka_position k
+    ON CONFLICT DO NOTHING;
+    DELETE FROM core.kafka_position;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.detached', p_user,
+        jsonb_build_object('reason', p_reason, 'last_sequence', p_last::text, 'dead_letters', letters, 'requests',
+            requests, 'kafka_colonies', colonies));
+END
+$$;
+
+-- source: core/cursors_advance 4943c17f03ba801406a5da3e8cd77724517bbf4f2d7f7ffc972305ce17f3c610
+
+-- Moves a consumer's cursors forward.
+-- False: the token is not the current one, and nothing was changed. FOR KEY SHARE holds the token until the caller's
+-- commit. Cursors never go back. p_sequences may have one element more than p_types: the number of writes that the
+-- holder has made under this token. It is not a parameter of its own because colony roles were granted exactly this
+-- function.
+CREATE OR REPLACE FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[],
+    p_sequences bigint[], p_resolved uuid[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    type_count CONSTANT integer := coalesce(cardinality(p_types), 0);
+    earlier_writes CONSTANT bigint := p_sequences[type_count + 1];
+    home text;
+    letters boolean;
+    closed bigint[];
+BEGIN
+    PERFORM 1
+    FROM core.consumer_lease
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token
+    FOR KEY SHARE;
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF earlier_writes IS NOT NULL
+        AND NOT core.lease_is_continuous(p_colonia, p_token, earlier_writes, p_resolved[cardinality(p_resolved)],
+            p_sequences[1:type_count]) THEN
+        RETURN false;
+    END IF;
+    SELECT s.schema_name, EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.event_id = ANY (p_resolved))
+    INTO home, letters
+    FROM core.colony_schema s
+    WHERE s.colonia = p_colonia;
+    FOR i IN 1 .. type_count LOOP
+        UPDATE core.cursor_anchor a
+        SET last_sequence = p_sequences[i], recorded_at = clock_timestamp(), token = p_token,
+            writes = coalesce(earlier_writes, 0) + 1,
+            event_id = (
+                SELECT e.event_id
+                FROM core.event_position e
+                WHERE e.sequence_number <= p_sequences[i]
+                ORDER BY e.sequence_number DESC
+                LIMIT 1)
+        WHERE a.colonia = p_colonia AND a.tipo = p_types[i];
+    END LOOP;
+    IF type_count = 1 THEN
+        EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() WHERE '
+            'tipo_evento = $1 AND last_sequence < $2',
+            home)
+            USING p_types[1], p_sequences[1];
+    ELSE
+        EXECUTE format('UPDATE %I.consumer_offset o SET last_sequence = t.last_sequence, updated_at = '
+            'clock_timestamp() '
+            'FROM unnest($1, $2) t(tipo, last_sequence) WHERE o.tipo_evento = t.tipo AND o.last_sequence < '
+            't.last_sequence',
+            home)
+            USING p_types, p_sequences;
+    END IF;
+    IF NOT letters THEN RETURN true; END IF;
+    WITH resolved AS (
+        UPDATE core.dead_letter_queue d
+        SET status = 'resolved', resolvido_em = clock_timestamp()
+        WHERE d.event_id = ANY (p_resolved)
+            AND d.colonia = p_colonia
+            AND (d.status <> 'resolved'
+                OR (SELECT true FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id))
+        RETURNING d.id
+    )
+    SELECT array_agg(r.id)
+    INTO closed
+    FROM resolved r;
+    IF closed IS NULL THEN RETURN true; END IF;
+    DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (closed);
+    DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (closed);
+    RETURN true;
+END
+$$;
+
+-- source: core/dead_letter_resolve 2bdf840a763c332d29e93667d9976497b512cbb70cd64bdfea1b0984e73760c8
+
+-- Resolves a colony's open or dismissed dead letter for an event and deletes its lease. False: there was none.
+CREATE OR REPLACE FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    closed bigint;
+BEGIN
+    UPDATE core.dead_letter_queue d
+    SET status = 'resolved', resolvido_em = clock_timestamp()
+    WHERE d.event_id = p_event_id AND d.colonia = p_colonia
+        AND (d.status <> 'resolved' OR (SELECT true FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id))
+    RETURNING d.id
+    INTO closed;
+    IF closed IS NULL THEN RETURN false; END IF;
+    DELETE FROM core.dead_letter_dismissal WHERE dead_letter_id = closed;
+    DELETE FROM core.dead_letter_lease WHERE dead_letter_id = closed;
+    RETURN true;
+END
+$$;
+
 -- source: core/event_append 5338b8487cd728ec7a30467d5752d1dd9d86cee7a065b517aaaf99813a5562db
 
 -- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds

@@ -1536,6 +1536,29 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_occurrences 628eebc1add3b975c47e086c71dab3e25794d165221578d66d0d03f26118012b
+
+-- The two latest occurrences of a schedule that have entered their lanes. succeeded_at: when the last destination took
+-- one; NULL while one has not, and after a discard. No locks. Index: those of the message ids, and the deliveries' key.
+CREATE OR REPLACE FUNCTION {{p}}outbox_occurrences(p_name text)
+    RETURNS TABLE (message_id uuid, tenant_id text, aggregate_id bigint, destinations bigint, succeeded_at timestamptz)
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+    SELECT m.message_id, m.tenant_id, m.aggregate_id, m.destinations, (
+        SELECT CASE WHEN count(*) = count(y.delivered_at) THEN max(y.delivered_at) END
+        FROM {{p}}outbox_destination t
+        LEFT JOIN {{p}}outbox_delivery y ON y.aggregate_id = m.aggregate_id AND y.destination = t.destination
+            AND m.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+        WHERE (m.destinations >> t.destination) & 1 = 1 AND NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_operation o
+            WHERE o.message_id = m.message_id AND o.action || '' = 'trilha.outbox-message.discarded'))
+    FROM {{p}}outbox_message m
+    WHERE m.message_id = ANY ((
+        SELECT ARRAY[s.last_message_id, s.awaited_message_id]
+        FROM {{p}}outbox_schedule s
+        WHERE s.name = p_name)::uuid[])
+$$;
+
 -- source: outbox/outbox_operate 1f10d06e17395a235347617b7fa35132baf92d3b69ebc038accb7214821581cc
 
 -- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have
@@ -2079,6 +2102,42 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_schedule_read 8f9ff426a66e2186ef087481e5026191313d0c8e1436e8e117b2d4b684673a21
+
+-- Creates the schedule, or puts the caller's definition in force once no live build has the stored one. The new one
+-- counts from its first declaration, or from an occurrence that the old one has missed. It also stores a new
+-- success. Only for these it locks the row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_read(p_name text, p_cron text, p_time_zone text, p_id_seed uuid,
+    OUT is_in_force boolean, OUT now_us bigint, OUT done_us bigint, OUT next_us bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    INSERT INTO {{p}}outbox_schedule (name, cron, time_zone, id_seed, done_until)
+    VALUES (p_name, p_cron, p_time_zone, p_id_seed, clock_timestamp())
+    ON CONFLICT DO NOTHING;
+    UPDATE {{p}}outbox_schedule s
+    SET succeeded_at = n.at
+    FROM (SELECT max(o.succeeded_at) FROM {{p}}outbox_occurrences(p_name) o) n (at)
+    WHERE s.name = p_name AND n.at > coalesce(s.succeeded_at, '-infinity');
+    WITH live AS (
+        SELECT d.cron, d.time_zone, min(d.since) AS since
+        FROM {{p}}outbox_declared_schedule d
+        WHERE d.name = p_name AND d.build NOT IN (SELECT {{p}}outbox_builds_gone(false))
+        GROUP BY d.cron, d.time_zone)
+    UPDATE {{p}}outbox_schedule s
+    SET cron = p_cron, time_zone = p_time_zone, next_at = NULL,
+        done_until = greatest(s.done_until, least(l.since, s.next_at - interval '1 us'))
+    FROM live l
+    WHERE s.name = p_name AND (l.cron, l.time_zone) = (p_cron, p_time_zone)
+        AND (s.cron, s.time_zone) NOT IN (SELECT o.cron, o.time_zone FROM live o);
+    SELECT (s.cron, s.time_zone) = (p_cron, p_time_zone) AND (p_name, p_cron, p_time_zone) IN (
+            SELECT d.name, d.cron, d.time_zone FROM {{p}}outbox_declared_schedule d),
+        {{p}}outbox_to_us(clock_timestamp()), {{p}}outbox_to_us(s.done_until), {{p}}outbox_to_us(s.next_at)
+    INTO STRICT is_in_force, now_us, done_us, next_us
+    FROM {{p}}outbox_schedule s
+    WHERE s.name = p_name;
+END
+$$;
+
 -- source: outbox/outbox_server_followed_until d5d05f94f3aea6539fc1ede2af7b7c9bd3cd67c6a93828ac5be2ce67e8959223
 
 -- Until when a server at another address received its original's writes. A replica may be promoted long after its
@@ -2523,4 +2582,34 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_unrecorded(p_addresses jsonb) 
             WHERE a.server_started_at = pg_postmaster_start_time())
         AND NOT pg_is_in_recovery()
         AND (NOT {{p}}outbox_address_is_new(p_addresses) OR ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL)
+$$;
+
+-- source: outbox/outbox_schedule_outcome 29c9c5009edf363fec2a3a471a964253e4aa7e9f547042e571f9942d307a1d33
+
+-- A schedule's last success, and its latest occurrence that has failed since then.
+-- No locks. Index: outbox_lane_due and outbox_lane_dead, for the lanes of an undelivered occurrence's tenant.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_outcome(p_name text, OUT succeeded_at timestamptz,
+    OUT failed_message_id uuid, OUT awaited_message_id uuid)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET jit = off AS $$
+    WITH occurrence AS MATERIALIZED (SELECT * FROM {{p}}outbox_occurrences(p_name))
+    SELECT n.at,
+        (
+            SELECT o.message_id
+            FROM occurrence o
+            JOIN {{p}}outbox_destination t ON (o.destinations >> t.destination) & 1 = 1
+            WHERE o.succeeded_at IS NULL
+                AND EXISTS (
+                    SELECT
+                    FROM {{p}}outbox_lane l
+                    WHERE (l.destination, l.tenant_id, l.aggregate_id) = (t.destination, o.tenant_id, o.aggregate_id)
+                        AND (l.state = 'X' OR l.state <> 'X') -- lets the planner use both indexes
+                        AND l.failed_at > coalesce(n.at, '-infinity')
+                    OFFSET 0)
+            ORDER BY o.message_id DESC
+            LIMIT 1),
+        s.awaited_message_id
+    FROM {{p}}outbox_schedule s,
+        LATERAL (SELECT greatest(s.succeeded_at, (SELECT max(o.succeeded_at) FROM occurrence o))) n (at)
+    WHERE s.name = p_name
 $$;

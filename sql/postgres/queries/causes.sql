@@ -36,7 +36,7 @@ FROM {{p}}outbox_lanes($1::text, $2::text, $3::text, $6::text,
 
 -- name: letter_groups
 -- statement: reads
--- params: colonia text, limit int, by_cause bool
+-- params: colonia text, limit int, by_cause bool, error text, status text
 -- row: colonia text, error text, letters int, failed_permanent int, first_at time, last_at time, newest_id int,
 -- row: cause text, error_class text, error_location text
 -- Groups by error text. With by_cause, it groups by cause, and dead letters without one by the shape of their text.
@@ -57,6 +57,10 @@ WITH by_text AS (
         LIMIT 1) c ON true
     WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
         AND ($1::text IS NULL OR d.colonia = $1::text)
+        AND ($4::text IS NULL
+            OR substr(d.mensagem_erro, 1, 200) = $4::text
+            OR ($4::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $4::text))
+        AND ($5::text IS NULL OR d.status || '' = $5::text)
     GROUP BY 1, 2, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
 )
 SELECT t.colonia,

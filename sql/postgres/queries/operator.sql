@@ -258,10 +258,9 @@ WHERE d.id > $1::int8
         OR substr(d.mensagem_erro, 1, 200) = $5::text
         OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
-        OR d.status || '' = $6::text
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
-        OR ($6::text = 'dismissed'
-            AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+        OR $6::text = coalesce(
+            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
     AND ($8::text IS NULL
         OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id DESC
@@ -284,10 +283,9 @@ WHERE e.correlacao_id = $7::uuid
         OR substr(d.mensagem_erro, 1, 200) = $5::text
         OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
-        OR d.status || '' = $6::text
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
-        OR ($6::text = 'dismissed'
-            AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+        OR $6::text = coalesce(
+            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
     AND ($8::text IS NULL
         OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id + 0 DESC
@@ -295,12 +293,14 @@ LIMIT $3::int8;
 
 -- name: letters_to_retry
 -- statement: reads
--- params: colonia text, error text, limit int, cause text, after_id int
--- row: id int
--- No locks. Index: the one on status and colonia.
-SELECT d.id
+-- params: colonia text, error text, limit int, cause text, after_id int, status text, with_type bool
+-- row: id int, sequence_number int, tipo text
+-- No locks. Index: the one on status and colonia, and the log's primary key.
+SELECT d.id, d.sequence_number,
+    (SELECT p.tipo FROM core.event_position p WHERE $7::int8 <> 0 AND p.sequence_number = d.sequence_number LIMIT 1)
 FROM core.dead_letter_queue d
 WHERE d.status IN ('pendente', 'failed_permanent')
+    AND ($6::text IS NULL OR d.status || '' = $6::text)
     AND d.colonia = $1::text
     AND ($2::text IS NULL
         OR substr(d.mensagem_erro, 1, 200) = $2::text
@@ -323,7 +323,7 @@ FROM core.dead_letters_request($1::text, $2::text::jsonb, $3::text, $4::text, $5
 -- name: letters_requested
 -- statement: reads
 -- params: lease lease
--- row: as letters_to_retry
+-- row: id int
 -- A NULL id stands for all dead letters.
 -- No locks. Index: the one on unfinished requests.
 SELECT DISTINCT j.id::int8
@@ -335,6 +335,16 @@ WHERE r.colonia = $1::text
     AND r.status = 'taken'
     AND r.token = $3::int8
 ORDER BY 1;
+
+-- name: request_holders
+-- statement: reads
+-- params: request int
+-- row: count int
+-- The running processes that have yet to finish a request. No locks. Index: the one on request, and the leases' key.
+SELECT count(*)
+FROM core.reprocess_request r
+JOIN core.consumer_lease l ON (l.colonia, l.grupo) = (r.colonia, r.grupo)
+WHERE r.request = $1::int8 AND r.status || '' IN ('open', 'taken') AND l.expires_at > pg_catalog.clock_timestamp();
 
 -- name: consumer_pauses
 -- statement: reads

@@ -250,6 +250,10 @@ WITH by_text AS (
     LEFT JOIN core_dead_letter_cause c ON c.dead_letter_id = iif(?3, d.id, NULL)
     WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
         AND (?1 IS NULL OR d.colonia = ?1)
+        AND (?4 IS NULL
+            OR substr(d.mensagem_erro, 1, 200) = ?4
+            OR (?4 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?4))
+        AND (?5 IS NULL OR +d.status = ?5)
     GROUP BY d.colonia, c.cause, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
 )
 SELECT t.colonia,

@@ -31,6 +31,10 @@ INSERT INTO core_copy_detached (at_us, last_sequence, archive_claim)
 SELECT ?20, ?4, (SELECT coalesce(max(confirmed), 0) FROM core_archive_claim)
 WHERE NOT ?1;
 DELETE FROM core_dead_letter_lease WHERE NOT ?1;
+INSERT OR REPLACE INTO core_dead_letter_dismissal (dead_letter_id, user_name, reason)
+SELECT id, ?2, ?3
+FROM core_dead_letter_queue
+WHERE NOT ?1 AND status <> 'resolved';
 UPDATE core_dead_letter_queue
 SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
 WHERE NOT ?1 AND status <> 'resolved';

@@ -29,7 +29,8 @@ INSERT OR REPLACE INTO core_dead_letter_cause (dead_letter_id, cause, error_clas
 -- name: dead_letter_resolve
 -- Needs the write transaction. Index: core_dead_letter_queue_event_id_colonia_key.
 UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = ?3
-WHERE event_id = ?1 AND colonia = ?2 AND status IN ('pendente', 'retrying', 'failed_permanent');
+WHERE event_id = ?1 AND colonia = ?2
+    AND (status <> 'resolved' OR EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = id));
 
 -- name: dead_letter_close
 -- Needs the write transaction. Index: the table's own.
@@ -56,6 +57,11 @@ UPDATE core_dead_letter_lease SET boot_id = ?3, boot_us = ?4 WHERE dead_letter_i
 -- name: dead_letter_lease_drop
 -- Needs the write transaction. Index: the table's own.
 DELETE FROM core_dead_letter_lease WHERE dead_letter_id = ?1;
+
+-- name: dead_letter_end_dismissal
+-- Needs the write transaction. Index: core_dead_letter_queue_event_id_colonia_key.
+DELETE FROM core_dead_letter_dismissal
+WHERE dead_letter_id = (SELECT id FROM core_dead_letter_queue WHERE event_id = ?1 AND colonia = ?2);
 
 -- name: dead_letter_lease_drop_of_event
 -- Needs the write transaction. Index: core_dead_letter_queue_event_id_colonia_key.
@@ -113,8 +119,8 @@ SELECT d.id, d.event_id, d.sequence_number, (SELECT tipo FROM core_event_positio
        d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core_dead_letter_queue d
 WHERE d.id > ?1 AND (?2 = 0 OR d.id = ?2) AND (?3 IS NULL OR d.colonia = ?3) AND (?4 IS NULL OR (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) = ?4)
-  AND (?5 IS NULL OR d.status = ?5 OR (?5 = 'unresolved' AND d.status <> 'resolved')
-    OR (?5 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+  AND (?5 IS NULL OR (?5 = 'unresolved' AND d.status <> 'resolved')
+    OR ?5 = coalesce((SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
   AND (?6 IS NULL OR d.event_id = ?6)
 ORDER BY d.id LIMIT ?7;
 

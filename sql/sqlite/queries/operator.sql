@@ -216,9 +216,9 @@ WHERE d.id > ?1
         OR substr(d.mensagem_erro, 1, 200) = ?5
         OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
-        OR +d.status = ?6
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
-        OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+        OR ?6 = coalesce(
+            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
     AND (?8 IS NULL
         OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY d.id DESC
@@ -238,19 +238,21 @@ WHERE e.correlacao_id = ?7
         OR substr(d.mensagem_erro, 1, 200) = ?5
         OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
-        OR +d.status = ?6
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
-        OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+        OR ?6 = coalesce(
+            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
     AND (?8 IS NULL
         OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY +d.id DESC
 LIMIT ?3;
 
 -- name: letters_to_retry
--- No locks. Index: the one on status and colonia.
-SELECT d.id
+-- No locks. Index: the one on status and colonia, and the log's primary key.
+SELECT d.id, d.sequence_number,
+    iif(?7, (SELECT tipo FROM core_event_position WHERE sequence_number = d.sequence_number), NULL)
 FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx
 WHERE d.status IN ('pendente', 'failed_permanent')
+    AND (?6 IS NULL OR +d.status = ?6)
     AND d.colonia = ?1
     AND (?2 IS NULL
         OR substr(d.mensagem_erro, 1, 200) = ?2
@@ -282,6 +284,13 @@ FROM core_reprocess_request r
 LEFT JOIN json_each(r.dead_letter_ids) j
 WHERE r.colonia = ?1 AND r.grupo = ?2 AND r.status IN ('open', 'taken') AND r.status = 'taken' AND r.token = ?3
 ORDER BY 1;
+
+-- name: request_holders
+-- No locks. Index: the one on request, and the leases' key.
+SELECT count(*)
+FROM core_reprocess_request r
+CROSS JOIN core_consumer_lease l ON l.colonia = r.colonia AND l.grupo = r.grupo
+WHERE r.request = ?1 AND +r.status IN ('open', 'taken') AND l.boot_id IS ?21 AND l.boot_us > ?22;
 
 -- name: consumer_pauses
 -- No locks. Index: the primary key.

@@ -5,6 +5,10 @@
 INSERT INTO {{p}}outbox_schedule (name, cron, time_zone, id_seed, done_us)
 VALUES (?1, ?2, ?3, ?4, ?20)
 ON CONFLICT DO NOTHING;
+UPDATE {{p}}outbox_schedule AS s
+SET succeeded_us = n.at_us
+FROM (SELECT max(o.succeeded_us) AS at_us FROM {{p}}outbox_occurrence o WHERE o.name = ?1) n
+WHERE s.name = ?1 AND n.at_us > coalesce(s.succeeded_us, 0);
 WITH live AS (
     SELECT d.cron, d.time_zone, min(d.since_us) AS since_us
     FROM {{p}}outbox_declared_schedule d
@@ -62,10 +66,21 @@ INSERT INTO {{p}}outbox_enqueue (tenant_id, aggregate_type, aggregate_key, messa
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?8, ?9, ?10);
 
 -- name: schedules
--- No locks. Index: outbox_delayed_message.
+-- No locks. Index: those of the message ids, and the primary keys.
 SELECT s.name, s.cron, s.time_zone, s.last_us, s.last_message_id, s.next_us,
     EXISTS (SELECT 1 FROM {{p}}outbox_delayed o WHERE o.message_id = s.last_message_id),
-    coalesce(s.next_us, s.done_us) < ?20 - ?1 * 1000
-FROM {{p}}outbox_schedule s
+    coalesce(s.next_us, s.done_us) < ?20 - ?1 * 1000,
+    nullif(s.success_us, 0),
+    (
+        SELECT max(o.message_id)
+        FROM {{p}}outbox_occurrence o
+        CROSS JOIN {{p}}outbox_destination t
+        CROSS JOIN {{p}}outbox_lane l ON l.destination = t.destination AND l.aggregate_id = o.aggregate_id
+        WHERE o.name = s.name AND l.failed_us > s.success_us),
+    s.awaited_message_id
+FROM (
+    SELECT k.*, max(coalesce(k.succeeded_us, 0),
+        (SELECT coalesce(max(o.succeeded_us), 0) FROM {{p}}outbox_occurrence o WHERE o.name = k.name)) AS success_us
+    FROM {{p}}outbox_schedule k) s
 WHERE s.name IN (SELECT d.name FROM {{p}}outbox_declared_schedule d)
 ORDER BY s.name;

@@ -7,16 +7,14 @@
 
 /* Those of a colony's dead letters that are pending, or those that have used up their attempts. */
 typedef struct share {
-  int64_t count, largest;
-  trilha_text error, since, error_class, location; /* of the largest group */
+  int64_t count, largest, causes;
+  trilha_text error, since, cause_id, error_class, location; /* of the largest group */
 } share;
 
 typedef struct colony {
   struct colony *next;
   const char *name;
   share pending, exhausted;
-  trilha_text first_cause;
-  bool has_several_causes;
 } colony;
 
 typedef struct census {
@@ -40,10 +38,12 @@ static trilha_text keep(census *c, trilha_text text) {
 
 static void add_to(census *c, share *s, int64_t count, const trilha_dead_letter_group *group) {
   s->count += count;
+  s->causes += count > 0;
   if (count <= s->largest) return;
   s->largest = count;
   s->error = trilha_text_of(trilha_arena_copy(&c->arena, group->error));
   s->since = trilha_text_of(trilha_arena_copy(&c->arena, group->first_at));
+  s->cause_id = keep(c, group->cause->id);
   s->error_class = keep(c, group->cause->error_class);
   s->location = keep(c, group->cause->location);
 }
@@ -51,8 +51,6 @@ static void add_to(census *c, share *s, int64_t count, const trilha_dead_letter_
 static trilha_status note_group(void *user, const trilha_dead_letter_group *group) {
   colony *one = colony_of(user, group->colonia);
   if (one == NULL) return TRILHA_NO_MEMORY;
-  if (one->first_cause.data == NULL) one->first_cause = keep(user, group->cause->id);
-  one->has_several_causes |= !trilha_text_equal(one->first_cause, group->cause->id);
   add_to(user, &one->pending, group->count - group->failed_permanent, group);
   add_to(user, &one->exhausted, group->failed_permanent, group);
   return TRILHA_OK;
@@ -77,26 +75,37 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
   d->about = (trilha_finding_about){.kind = kind,
                                     .colonia = trilha_text_of(one->name),
                                     .cause = s->error,
-                                    .cause_id = one->has_several_causes ? (trilha_text){0} : one->first_cause,
+                                    .cause_id = s->causes > 1 ? (trilha_text){0} : s->cause_id,
                                     .error_class = s->error_class,
                                     .error_location = s->location,
                                     .since = s->since,
                                     .count = s->count,
-                                    .actions = TRILHA_ACTION_RETRY_DEAD_LETTERS};
-  /* A dismissal would also take the causes that the finding does not show. */
-  if (one->has_several_causes)
+                                    .actions = TRILHA_ACTION_RETRY_DEAD_LETTERS | TRILHA_ACTION_DISMISS_DEAD_LETTERS};
+  if (s->causes > 1)
     trilha_doctor_extra(d, TRILHA_EXTRA_EXAMPLE, "There are several causes. The most frequent has %lld",
                         "Há várias causas. A mais frequente tem %lld", (long long)s->largest);
-  else
-    d->about.actions |= TRILHA_ACTION_DISMISS_DEAD_LETTERS;
   trilha_doctor_add_thrower(d);
+  d->about.cause_id = s->cause_id; /* a dismissal takes only the cause that the finding shows */
   trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "`trilha dlq list` shows {it|them}",
                       "`trilha dlq list` mostra os detalhes");
   trilha_doctor_fix(d, "retry --reason 'handler fixed' --yes");
   trilha_doctor_fix_option(d, "colony", trilha_text_of(one->name));
+  if (one->pending.count > 0 && one->exhausted.count > 0)
+    trilha_doctor_fix_option(d, "status", trilha_text_of(s == &one->pending ? "pendente" : "failed_permanent"));
+}
+
+static bool is_held_in_copy(trilha_doctor *d, const colony *one) {
+  const trilha_dead_letters_retry_options oldest = {.colonia = trilha_text_of(one->name), .dry_run = true, .limit = 1};
+  trilha_error error = {0};
+  return trilha_dead_letters_retry(d->log, &oldest, &(trilha_dead_letters_retried){0}, &error) == TRILHA_CONFLICT &&
+         strcmp(error.code, "COPY_HELD") == 0;
 }
 
 static void report(trilha_doctor *d, const colony *one) {
+  if (is_held_in_copy(d, one)) {
+    trilha_doctor_report_copy(d);
+    return;
+  }
   if (one->pending.count > 0) {
     describe(d, "dead_letters", one, &one->pending);
     trilha_doctor_report(

@@ -32,10 +32,9 @@ static void give_outbox(trilha_call *call, trilha_text name, trilha_outbox *outb
   trilha_spares_give(&mounted->spares, trilha_mounted_source_named(call, name)->url, outbox);
 }
 
-static trilha_status retry_dead_letters(trilha_call *call, trilha_dead_letters_retry_options options,
-                                        trilha_dead_letters_retried *ret_retried, trilha_error *err) {
-  options.wait_ms = CONSUMER_WAIT_MS;
-  return trilha_dead_letters_retry(call->log, &options, ret_retried, err);
+static trilha_status retry_dead_letters(trilha_call *call, trilha_retry_run *run, trilha_error *err) {
+  run->options.wait_ms = CONSUMER_WAIT_MS;
+  return trilha_dead_letters_run(call->log, run, err);
 }
 
 static void log_view(trilha_call *call, trilha_text name, const char *action) {

@@ -11,7 +11,7 @@
 #include "lib/reprocess_audit.h"
 #include "trilha/kafka.h"
 #include "trilha/pause.h"
-#include "trilha/repair.h"
+#include "trilha/private/operations.h"
 
 static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
@@ -60,12 +60,18 @@ trilha_status trilha_dead_letters_browse(trilha *handle, const trilha_dead_lette
   return status == TRILHA_OK ? trilha_browse_dead_letters(handle->store, &own, visit, user, ret_next, error) : status;
 }
 
+trilha_status trilha_dead_letter_groups_of(trilha *handle, const trilha_dead_letter_groups_filter *filter,
+                                           trilha_text error_text, trilha_text status,
+                                           trilha_dead_letter_group_visit visit, void *user, trilha_error *error) {
+  const trilha_dead_letter_groups_filter own = filter != NULL ? *filter : (trilha_dead_letter_groups_filter){0};
+  const trilha_status checked = check(handle, visit != NULL, "visit", error);
+  return checked == TRILHA_OK ? trilha_browse_groups(handle->store, &own, error_text, status, visit, user, error)
+                              : checked;
+}
+
 trilha_status trilha_dead_letter_groups(trilha *handle, const trilha_dead_letter_groups_filter *filter,
                                         trilha_dead_letter_group_visit visit, void *user, trilha_error *error) {
-  const trilha_dead_letter_groups_filter all = {0};
-  trilha_status status = check(handle, visit != NULL, "visit", error);
-  return status == TRILHA_OK ? trilha_browse_groups(handle->store, filter != NULL ? filter : &all, visit, user, error)
-                             : status;
+  return trilha_dead_letter_groups_of(handle, filter, (trilha_text){0}, (trilha_text){0}, visit, user, error);
 }
 
 /* --- retrying dead letters ---------------------------------------------------------------------------------------- */
@@ -77,100 +83,98 @@ static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissa
 
 /* The dead letters of one retry. */
 typedef struct selection {
-  trilha_buffer ids; /* of int64_t */
-  trilha_text tipo;  /* of a single one; otherwise absent */
-  bool is_dismissed; /* likewise */
+  trilha_chosen chosen;
+  bool is_dismissed; /* the single one */
   trilha_arena texts;
 } selection;
 
-/* Sets options->colonia to the dead letter's. */
-static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, selection *s,
-                                trilha_error *error) {
-  const trilha_dead_letters_filter filter = {.id = options->id};
+static trilha_status select_one(trilha *handle, int64_t id, selection *s, trilha_error *error) {
+  const trilha_dead_letters_filter filter = {.id = id};
   trilha_dead_letters *dead_letters = NULL;
   trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &dead_letters, error);
   if (status != TRILHA_OK) return status;
   if (dead_letters->count == 0) {
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
-    const trilha_dead_letter *dead_letter = &dead_letters->items[0];
-    options->colonia = trilha_text_of(trilha_arena_copy(&s->texts, trilha_text_of(dead_letter->colonia)));
-    s->tipo = trilha_text_of(trilha_arena_copy(&s->texts, trilha_text_of(dead_letter->tipo)));
-    bool open = strcmp(dead_letter->status, "pendente") == 0 || strcmp(dead_letter->status, "failed_permanent") == 0;
-    if (!open) status = trilha_dead_letter_dismissals(handle, &options->id, 1, note_dismissed, &s->is_dismissed, error);
-    if (open || s->is_dismissed) trilha_buffer_append(&s->ids, &dead_letter->id, sizeof dead_letter->id);
-    if (status == TRILHA_OK)
-      status = options->colonia.data == NULL || s->tipo.data == NULL ? trilha_error_no_memory(error)
-                                                                     : trilha_buffer_check(&s->ids, error);
+    const trilha_dead_letter *one = &dead_letters->items[0];
+    const char *colonia = trilha_arena_copy(&s->texts, trilha_text_of(one->colonia));
+    const bool open = strcmp(one->status, "pendente") == 0 || strcmp(one->status, "failed_permanent") == 0;
+    s->chosen.filter.colonia = trilha_text_of(colonia);
+    status = colonia == NULL ? trilha_error_no_memory(error) : trilha_chosen_begin(handle->store, &s->chosen, error);
+    if (status == TRILHA_OK && !open)
+      status = trilha_dead_letter_dismissals(handle, &id, 1, note_dismissed, &s->is_dismissed, error);
+    if (status == TRILHA_OK && (open || s->is_dismissed))
+      status = trilha_chosen_add(&s->chosen, id, trilha_text_of(one->tipo), one->sequence_number, error);
   }
   trilha_deadletter_letters_free(dead_letters);
   return status;
 }
 
 /* A retry that no process would take reopens nothing, and is audited as refused. */
-static trilha_status request_retry(trilha *handle, const trilha_dead_letters_retry_options *options, selection *s,
-                                   trilha_dead_letters_retried *retried, trilha_error *error) {
-  trilha_status status = trilha_chosen_obstacle(handle->store, options->colonia, s->tipo, &retried->reason, error);
-  if (status != TRILHA_OK) return status;
+static trilha_status request_retry(trilha *handle, trilha_retry_run *run, selection *s, trilha_error *error) {
+  const trilha_dead_letters_retry_options *options = &run->options;
+  const char *obstacle = run->retried.reason = trilha_chosen_obstacle(&s->chosen);
   char count[24], id[24];
-  snprintf(count, sizeof count, "%lld", (long long)retried->selected);
+  snprintf(count, sizeof count, "%lld", (long long)(s->chosen.selected - (obstacle == NULL ? run->unhandled : 0)));
   snprintf(id, sizeof id, "%lld", (long long)options->id);
-  const trilha_audit_pair pairs[] = {{"reason", options->reason},
-                                     {"selected", trilha_text_of(count)},
-                                     {"error", options->error},
-                                     {"cause", options->cause},
-                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
-  const trilha_audit_entry entry =
-      trilha_reprocess_entry(options->colonia, user_or(handle, options->user), pairs, sizeof pairs / sizeof pairs[0]);
-  if (retried->reason != NULL) return trilha_reprocess_refuse(handle, entry, retried->reason, error);
+  const trilha_audit_pair pairs[] = {
+      {"reason", options->reason}, {"selected", trilha_text_of(count)},
+      {"error", options->error},   {"cause", options->cause},
+      {"status", run->status},     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
+  const trilha_audit_entry entry = trilha_reprocess_entry(s->chosen.filter.colonia, user_or(handle, options->user),
+                                                          pairs, sizeof pairs / sizeof pairs[0]);
+  if (obstacle != NULL) return trilha_reprocess_refuse(handle, entry, obstacle, error);
   trilha_audit_row audit;
-  trilha_reprocessed done = {0};
-  const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
-  status = trilha_audit_row_build(&entry, &s->texts, &audit, error);
+  trilha_status status = trilha_audit_row_build(&entry, &s->texts, &audit, error);
   if (status == TRILHA_OK && s->is_dismissed)
     status = trilha_dead_letter_retry(handle, options->id, entry.user, options->reason, error);
-  if (status == TRILHA_OK)
-    status = trilha_chosen_request(&r, options->colonia, (const int64_t *)(const void *)s->ids.data,
-                                   (size_t)retried->selected, &audit, options->wait_ms, &done, error);
-  retried->succeeded = done.reprocessados;
-  retried->failed = done.failed;
-  retried->reason = done.reason;
+  if (status == TRILHA_OK) status = trilha_chosen_request(handle->store, &s->chosen, &audit, &run->request, error);
+  if (run->request == 0) run->retried.reason = "no live listener";
   return status;
 }
 
-static trilha_status retry_selection(trilha *handle, trilha_dead_letters_retry_options *options, selection *s,
-                                     trilha_dead_letters_retried *retried, trilha_error *error) {
-  const trilha_status status =
-      options->id != 0 ? select_one(handle, options, s, error)
-                       : trilha_chosen_select(handle->store, options->colonia, options->error, options->cause,
-                                              options->after_id, options->limit + 1, &s->ids, error);
+static trilha_status retry_selection(trilha *handle, trilha_retry_run *run, selection *s, trilha_error *error) {
+  trilha_chosen *chosen = &s->chosen;
+  trilha_status status = run->options.id != 0 ? select_one(handle, run->options.id, s, error)
+                                              : trilha_chosen_begin(handle->store, chosen, error);
+  if (status == TRILHA_OK && run->options.id == 0) status = trilha_chosen_add_all(handle->store, chosen, error);
+  if (status == TRILHA_OK && chosen->selected > 0) status = trilha_chosen_check_copy(handle->store, chosen, error);
   if (status != TRILHA_OK) return status;
-  retried->selected = (int64_t)(s->ids.size / sizeof(int64_t));
-  retried->more = retried->selected > options->limit;
-  if (retried->more) retried->selected = options->limit;
-  if (s->ids.data == NULL || retried->selected == 0) {
-    retried->reason = "nothing pending";
-    return TRILHA_OK;
-  }
-  retried->last_id = ((const int64_t *)(const void *)s->ids.data)[retried->selected - 1];
-  return options->dry_run ? TRILHA_OK : request_retry(handle, options, s, retried, error);
+  run->retried = (trilha_dead_letters_retried){.selected = chosen->selected,
+                                               .reason = chosen->selected == 0 ? "nothing pending" : NULL,
+                                               .more = chosen->more,
+                                               .last_id = chosen->last_id};
+  run->unhandled =
+      chosen->types.size == 0 ? 0 : chosen->selected - (int64_t)(chosen->ids.size / sizeof chosen->last_id);
+  return run->options.dry_run || chosen->selected == 0 ? TRILHA_OK : request_retry(handle, run, s, error);
+}
+
+trilha_status trilha_dead_letters_run(trilha *handle, trilha_retry_run *run, trilha_error *error) {
+  const trilha_dead_letters_retry_options *o = &run->options;
+  const int64_t limit = o->limit <= 0 || o->limit > TRILHA_RETRY_LETTERS_MAX ? TRILHA_RETRY_LETTERS_MAX : o->limit;
+  selection s = {.chosen.filter = {o->colonia, o->error, o->cause, run->status, o->after_id, limit}};
+  trilha_status status = check(handle, o->id != 0 || o->colonia.data != NULL, "colonia", error);
+  if (status == TRILHA_OK && !o->dry_run) status = check_reason(o->reason, error);
+  if (status == TRILHA_OK && run->request == 0) status = retry_selection(handle, run, &s, error);
+  trilha_chosen_done(&s.chosen);
+  trilha_arena_done(&s.texts);
+  if (status != TRILHA_OK || run->request == 0) return status;
+  const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
+  trilha_reprocessed done = {0};
+  status = trilha_chosen_await(&r, &run->request, o->wait_ms, &done, error);
+  run->retried.succeeded = done.reprocessados;
+  run->retried.failed = done.failed;
+  run->retried.reason = done.reason;
+  return status;
 }
 
 trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letters_retry_options *options,
                                         trilha_dead_letters_retried *ret_retried, trilha_error *error) {
-  trilha_dead_letters_retry_options own = options != NULL ? *options : (trilha_dead_letters_retry_options){0};
-  trilha_dead_letters_retried retried = {0};
-  trilha_status status =
-      check(handle, ret_retried != NULL && (own.id != 0 || own.colonia.data != NULL), "ret_retried and colonia", error);
-  if (status == TRILHA_OK) *ret_retried = retried;
-  if (status == TRILHA_OK && !own.dry_run) status = check_reason(own.reason, error);
+  trilha_retry_run run = {.options = options != NULL ? *options : (trilha_dead_letters_retry_options){0}};
+  trilha_status status = check(handle, ret_retried != NULL, "ret_retried", error);
   if (status != TRILHA_OK) return status;
-  if (own.limit <= 0 || own.limit > TRILHA_RETRY_LETTERS_MAX) own.limit = TRILHA_RETRY_LETTERS_MAX;
-  selection s = {0};
-  status = retry_selection(handle, &own, &s, &retried, error);
-  trilha_buffer_done(&s.ids);
-  trilha_arena_done(&s.texts);
-  if (status == TRILHA_OK) *ret_retried = retried;
+  status = trilha_dead_letters_run(handle, &run, error);
+  *ret_retried = status == TRILHA_OK ? run.retried : (trilha_dead_letters_retried){0};
   return status;
 }
 

@@ -6,10 +6,12 @@
 #include "audit/audit.h"
 #include "base/error.h"
 #include "consumer/operate.h"
+#include "doctor/instances.h"
 #include "json/json.h"
 #include "lib/handle.h"
 #include "store/delivery.h"
 #include "store/operator.h"
+#include "trilha/private/operations.h"
 
 enum { NUMBER_SIZE = 24, RELEASE_MS = 10000 };
 
@@ -130,6 +132,11 @@ static trilha_status dismiss_one(trilha *handle, trilha_dismiss_options o, trilh
 
 trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_options *options,
                                           trilha_dismiss_counts *ret_counts, trilha_error *error) {
+  return trilha_dead_letters_dismiss_in(handle, options, (trilha_text){0}, ret_counts, error);
+}
+
+trilha_status trilha_dead_letters_dismiss_in(trilha *handle, const trilha_dismiss_options *options, trilha_text state,
+                                             trilha_dismiss_counts *ret_counts, trilha_error *error) {
   trilha_dismiss_options o = options != NULL ? *options : (trilha_dismiss_options){0};
   trilha_dismiss_counts counts = {0};
   TRILHA_BUFFER_SCOPED ids;
@@ -144,8 +151,8 @@ trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_o
     o.newest_id = 0;
     status = dismiss_one(handle, o, &ids, &counts, error);
   } else {
-    status = trilha_chosen_select(handle->store, o.colonia, o.error, o.cause, 0, o.limit > 0 ? o.limit : INT64_MAX,
-                                  &ids, error);
+    const trilha_chosen_filter filter = {o.colonia, o.error, o.cause, state, 0, o.limit > 0 ? o.limit : INT64_MAX};
+    status = trilha_chosen_select(handle->store, &filter, &ids, error);
     if (status == TRILHA_OK) status = dismiss(handle, &o, &ids, &counts, error);
   }
   *ret_counts = counts;
@@ -217,6 +224,47 @@ static bool is_chosen(const trilha_retire_options *o, const trilha_consumer_stat
   const char *slash = item->kafka != NULL ? trilha_text_find(o->tipo, '/') : NULL;
   return trilha_text_equal(partitions,
                            slash == NULL ? o->tipo : (trilha_text){o->tipo.data, (size_t)(slash - o->tipo.data)});
+}
+
+typedef struct declared_check {
+  const trilha_retire_options *options;
+  trilha_instances *instances;
+  const trilha_instance_part *part; /* that runs a selected consumer */
+} declared_check;
+
+static void check_part(declared_check *c, const char *colonia, const char *grupo) {
+  if (c->part == NULL)
+    c->part = trilha_instances_part(c->instances, "consumer", colonia, *grupo == '\0' ? NULL : grupo);
+}
+
+/* A report names no types, so those of the group's last lease stand for them. */
+static trilha_status check_handler(void *user, const trilha_handler_guarantee *h) {
+  declared_check *c = user;
+  if (!trilha_text_equal(h->colonia, c->options->colonia)) return TRILHA_OK;
+  TRILHA_ARENA_SCOPED arena = {0};
+  const trilha_consumer_state item = {.colonia = trilha_arena_copy(&arena, h->colonia),
+                                      .grupo = trilha_arena_copy(&arena, h->grupo),
+                                      .tipo = trilha_arena_copy(&arena, h->tipo)};
+  if (item.colonia == NULL || item.grupo == NULL || item.tipo == NULL) return TRILHA_NO_MEMORY;
+  if (is_chosen(c->options, &item)) check_part(c, item.colonia, item.grupo);
+  return TRILHA_OK;
+}
+
+/* A paused or failing consumer holds no lease, and would end its retirement as soon as it ran. */
+static trilha_status refuse_declared(trilha *handle, const trilha_retire_options *o,
+                                     const trilha_consumer_states *states, trilha_error *error) {
+  declared_check c = {.options = o};
+  trilha_status status = trilha_instances_read(handle, NULL, &c.instances, error);
+  if (status == TRILHA_OK) status = trilha_consumer_handlers_list(handle->store, check_handler, &c, error);
+  for (const trilha_consumer_state *item = states->items; item < states->items + states->count; item++)
+    if (item->kafka != NULL && is_chosen(o, item)) check_part(&c, item->colonia, item->grupo);
+  if (status == TRILHA_OK && c.part != NULL)
+    status = trilha_error_set(error, TRILHA_CONFLICT, "CONSUMER_RUNNING",
+                              "the service %s still declares %s: remove it from the configuration and reload, then "
+                              "retire it",
+                              c.part->instance->name, c.part->name);
+  trilha_instances_free(c.instances);
+  return status;
 }
 
 /* Counts what the options select, and writes it as a JSON array of [group, type]. */
@@ -300,6 +348,7 @@ trilha_status trilha_consumer_retire(trilha *handle, const trilha_retire_options
   if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
   if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, o.colonia, &states, error);
   if (status == TRILHA_OK) status = choose(&o, states, &chosen, &counts, error);
+  if (status == TRILHA_OK) status = refuse_declared(handle, &o, states, error);
   trilha_consumer_states_release(states);
   if (status == TRILHA_OK && !o.dry_run)
     status = store_retirement(handle, &o, trilha_buffer_text(&chosen), &counts, error);

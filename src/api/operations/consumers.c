@@ -20,7 +20,15 @@ trilha_status trilha_operation_pause_consumer(trilha_operation_call *call, trilh
 }
 
 trilha_status trilha_operation_resume_consumer(trilha_operation_call *call, trilha_error *error) {
-  return set_paused(call, false, error);
+  trilha_consumer_states *states = NULL;
+  int64_t retired = 0;
+  trilha_status status = trilha_consumers_list(call->log, call->in.colonia, &states, error);
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++)
+    retired += strcmp(states->items[i].state, "retired") == 0;
+  trilha_consumer_states_free(states);
+  if (status == TRILHA_OK) status = set_paused(call, false, error);
+  if (retired > 0) trilha_json_put_number(&call->members, "retired", retired);
+  return status;
 }
 
 static trilha_status add_moved(void *user, const trilha_kafka_moved *moved) {

@@ -7,6 +7,7 @@
 
 #include "trilha/browse.h"
 #include "trilha/outbox.h"
+#include "trilha/private/operations.h"
 #include "view/object.h"
 
 enum {
@@ -43,6 +44,7 @@ enum {
   X(TEXT, tipo, .chars_max = 300, .in_command = "type") \
   X(TEXT, id, .chars_max = 64) \
   X(TEXT, newest_id, .chars_max = 64) \
+  X(TEXT, request, .chars_max = 64) \
   X(TEXT, error, .chars_max = TRILHA_OPERATION_GROUP_CHARS) \
   X(TEXT, place, .in_query = "apos", .in_job = "after", .in_command = "after") \
   X(CURSOR, after, .in_query = "apos") \
@@ -119,9 +121,8 @@ struct trilha_operation_call {
   /* These may be NULL. on_row gets the library's record of each row, and may empty `rows`. */
   void (*on_row)(trilha_operation_call *call, const void *record);
   void (*on_progress)(trilha_operation_call *call, int64_t count, bool checking);
-  /* Replaces trilha_dead_letters_retry(), for a host that limits the wait for a consumer. */
-  trilha_status (*retry_dead_letters)(trilha_operation_call *call, trilha_dead_letters_retry_options options,
-                                      trilha_dead_letters_retried *ret_retried, trilha_error *error);
+  /* Replaces trilha_dead_letters_run(), for a host that limits the wait for a consumer. */
+  trilha_status (*retry_dead_letters)(trilha_operation_call *call, trilha_retry_run *run, trilha_error *error);
   void *context;
 };
 

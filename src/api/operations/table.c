@@ -10,7 +10,7 @@
 #define GRANT     "credential destination tenant operation user reason"
 #define INBOX     "tenant consumer message_id limit place"
 #define ON_LOG    .on_log = true, .needs_unless_dry = "reason"
-#define GROUP     "user error cause limit all dry_run "
+#define GROUP     "user error cause status limit all dry_run "
 #define LANES     "tenant destination code cause limit after "
 
 /* clang-format off */
@@ -69,7 +69,7 @@ const trilha_operation trilha_operations[] = {
      .previews = true, .audit = "trilha.consumer.retired"},
     {"runDeadLetter", trilha_operation_run_dead_letters, ON_LOG, .needs = "id", .takes = "user dry_run",
      .audit = "trilha.dead-letter-queue.reprocessed"},
-    {"runDeadLetters", trilha_operation_run_dead_letters, ON_LOG, .needs = "colonia", .takes = GROUP "after",
+    {"runDeadLetters", trilha_operation_run_dead_letters, ON_LOG, .needs = "colonia", .takes = GROUP "after request",
      .previews = true, .audit = "trilha.dead-letter-queue.reprocessed"},
     {"dismissDeadLetter", trilha_operation_dismiss, ON_LOG, .needs = "id", .takes = "user dry_run",
      .audit = "trilha.dead-letter-queue.dismissed"},

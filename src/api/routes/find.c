@@ -1,5 +1,7 @@
 /* routes/find: one search through all sources, for a message by its id or correlation id, a delayed one by its key, or
- * an aggregate by its key or name. */
+ * an aggregate or a schedule by its name. */
+#include <strings.h>
+
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/short_id.h"
@@ -21,7 +23,7 @@ typedef struct search {
   size_t tenant_count;
   trilha_text aggregate_type; /* of the aggregates that are being listed; absent: any */
   bool by_correlation, more;
-  trilha_buffer unsearched, inbox;
+  trilha_buffer unsearched, inbox, schedules;
   int64_t found, accepted; /* may exceed FOUND_MAX; those rows are not written */
 } search;
 
@@ -133,6 +135,31 @@ static trilha_status find_ids(search *s, trilha_outbox *outbox, trilha_id_kind k
   return status;
 }
 
+static trilha_status find_key(search *s, trilha_outbox *outbox, trilha_text tenant, trilha_text key,
+                              trilha_error *err) {
+  const trilha_status status =
+      trilha_outbox_aggregates(outbox, tenant, key, TRILHA_BROWSE_ROWS_MAX, add_aggregate, s, err);
+  return status == TRILHA_OK
+             ? find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = tenant, .aggregate_key = key}, err)
+             : status;
+}
+
+/* The index is case-sensitive, so a key that matches nothing is tried in upper case and then in lower case. */
+static trilha_status find_spellings(search *s, trilha_outbox *outbox, trilha_text tenant, trilha_text key,
+                                    trilha_error *err) {
+  const int64_t before = s->found;
+  trilha_status status = find_key(s, outbox, tenant, key, err);
+  for (const char *cases = "aAAa"; status == TRILHA_OK && s->found == before && *cases != '\0'; cases += 2) {
+    TRILHA_BUFFER_SCOPED other = {0};
+    for (const char *c = key.data; c < key.data + key.size; c++)
+      trilha_buffer_add_char(&other, (char)(*c >= cases[0] && *c < cases[0] + 26 ? *c - cases[0] + cases[1] : *c));
+    status = trilha_buffer_check(&other, err);
+    if (status == TRILHA_OK && !trilha_text_equal(trilha_buffer_text(&other), key))
+      status = find_key(s, outbox, tenant, trilha_buffer_text(&other), err);
+  }
+  return status;
+}
+
 static trilha_status find_aggregates(search *s, trilha_outbox *outbox, trilha_text tenant, trilha_error *err) {
   trilha_aggregate_name names[TRILHA_AGGREGATE_NAME_FORMS];
   const size_t count = trilha_aggregate_names_read(s->text, names);
@@ -141,16 +168,26 @@ static trilha_status find_aggregates(search *s, trilha_outbox *outbox, trilha_te
     const trilha_text owner = tenant.data != NULL ? tenant : name->tenant;
     if (name->tenant.data != NULL && !trilha_text_equal(name->tenant, owner)) continue;
     s->aggregate_type = name->type;
-    status = trilha_outbox_aggregates(outbox, owner, name->key, TRILHA_BROWSE_ROWS_MAX, add_aggregate, s, err);
-    if (status == TRILHA_OK)
-      status = find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = owner, .aggregate_key = name->key}, err);
+    status = find_spellings(s, outbox, owner, name->key, err);
   }
   s->aggregate_type = (trilha_text){0};
   return status;
 }
 
+static trilha_status add_schedule(void *user, const trilha_outbox_schedule *schedule) {
+  search *s = user;
+  if (schedule->name.size != s->text.size || strncasecmp(schedule->name.data, s->text.data, s->text.size) != 0)
+    return TRILHA_OK;
+  trilha_json_open(&s->schedules);
+  trilha_json_put_text(&s->schedules, "source", s->source);
+  trilha_json_put_text(&s->schedules, "name", schedule->name);
+  trilha_json_close(&s->schedules);
+  return s->schedules.failed;
+}
+
 static trilha_status search_outbox(search *s, trilha_outbox *outbox, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
+  trilha_status status =
+      s->call->caller.identity.all_tenants ? trilha_outbox_schedules(outbox, add_schedule, s, err) : TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++) {
     status = find_aggregates(s, outbox, s->tenants[i], err);
     if (status == TRILHA_OK)
@@ -219,7 +256,7 @@ static void add_story(search *s, const trilha_story *story) {
 /* Scans of the inboxes and the messages are tried last, and only for a whole or a short id. False: the call is
  * answered. */
 static bool search_by_scans(search *s, trilha_api_scope *scope) {
-  if (s->found > 0 || s->text.size < TRILHA_SHORT_ID_SIZE - 1) return true;
+  if (s->found > 0 || s->schedules.size > 0 || s->text.size < TRILHA_SHORT_ID_SIZE - 1) return true;
   if (!search_sources(s, scope, true)) return false;
   const trilha_story_stores stores = trilha_api_story_stores(scope);
   const trilha_story_query query = {.id = s->text, .timeout_ms = SEARCH_MS};
@@ -254,6 +291,11 @@ void trilha_api_outbox_find(trilha_call *call) {
     trilha_json_open_array(out, "inbox");
     trilha_buffer_add_text(out, trilha_buffer_text(&s.inbox));
     trilha_json_close_array(out);
+    if (s.schedules.size > 0) {
+      trilha_json_open_array(out, "schedules");
+      trilha_buffer_add_text(out, trilha_buffer_text(&s.schedules));
+      trilha_json_close_array(out);
+    }
     trilha_json_open_array(out, "unsearched");
     trilha_buffer_add_text(out, trilha_buffer_text(&s.unsearched));
     trilha_json_close_array(out);
@@ -264,5 +306,6 @@ void trilha_api_outbox_find(trilha_call *call) {
     trilha_answer_json(call);
   }
   trilha_buffer_done(&s.inbox);
+  trilha_buffer_done(&s.schedules);
   trilha_buffer_done(&s.unsearched);
 }

@@ -183,15 +183,20 @@ trilha_status trilha_api_check_grouping(trilha_text by, trilha_error *error) {
 }
 
 void trilha_api_letter_groups(trilha_call *call) {
-  enum { COLONY, BY, COUNT };
-  trilha_parameter p[COUNT] = {[COLONY] = {.name = "colonia"}, [BY] = {.name = "by"}};
+  enum { COLONY, BY, ERROR_TEXT, STATUS, COUNT };
+  trilha_parameter p[COUNT] = {[COLONY] = {.name = "colonia"},
+                               [BY] = {.name = "by"},
+                               [ERROR_TEXT] = {.name = "error"},
+                               [STATUS] = {.name = "status"}};
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
   trilha_error error = {0};
   trilha_status status = trilha_api_check_grouping(p[BY].text, &error);
   const trilha_dead_letter_groups_filter filter = {.colonia = p[COLONY].text, .by_cause = p[BY].given};
-  if (status == TRILHA_OK) status = trilha_dead_letter_groups(call->log, &filter, add_group, out, &error);
+  if (status == TRILHA_OK)
+    status =
+        trilha_dead_letter_groups_of(call->log, &filter, p[ERROR_TEXT].text, p[STATUS].text, add_group, out, &error);
   trilha_json_close_array(out);
   answer(call, status, &error);
 }

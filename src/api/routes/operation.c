@@ -69,10 +69,9 @@ static trilha_status run(trilha_call *call, trilha_outbox *outbox, void *user, t
   return status;
 }
 
-static trilha_status retry_on_host(trilha_operation_call *operation, trilha_dead_letters_retry_options options,
-                                   trilha_dead_letters_retried *ret_retried, trilha_error *error) {
+static trilha_status retry_on_host(trilha_operation_call *operation, trilha_retry_run *run, trilha_error *error) {
   trilha_call *call = operation->context;
-  return call->host->retry_dead_letters(call, options, ret_retried, error);
+  return call->host->retry_dead_letters(call, run, error);
 }
 
 static void answer(trilha_call *call, trilha_operation_call *operation) {

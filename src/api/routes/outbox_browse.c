@@ -246,31 +246,29 @@ void trilha_api_outbox_attempts(trilha_call *call) {
 
 /* --- the trail ---------------------------------------------------------------------------------------------------- */
 
-typedef struct trail_request {
-  trilha_parameter page[2]; /* limite, apos */
-  trilha_text message_id;   /* absent: the whole outbox */
-} trail_request;
-
 static trilha_status add_entry(void *user, const trilha_outbox_trail_entry *entry) {
   TRILHA_JSON_PUT_OBJECT(user, trilha_view_trail_entry, entry);
   return TRILHA_OK;
 }
 
 static trilha_status list_trail(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trail_request *r = user;
+  const trilha_trail_filter *filter = user;
   char next[TRILHA_OUTBOX_CURSOR_SIZE] = "";
-  trilha_status status = r->message_id.data == NULL ? TRILHA_OK : trilha_api_check_message(call, outbox, error);
+  trilha_status status = filter->message_id.data == NULL ? TRILHA_OK : trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK)
-    status = trilha_outbox_trail(outbox, r->message_id, r->page[1].text, r->page[0].number, add_entry, begin_rows(call),
-                                 next, error);
+    status = trilha_outbox_trail_search(outbox, filter, add_entry, begin_rows(call), next, error);
   return end_page(call, status, next);
 }
 
+/* A message's trail is short, and has no filters. */
 static void answer_trail(trilha_call *call, trilha_text message_id) {
-  trail_request request = {{LIMIT_PARAMETER, {.name = "apos"}}, message_id};
+  trilha_parameter p[] = {LIMIT_PARAMETER,  {.name = "apos"}, {.name = "action"},
+                          {.name = "user"}, {.name = "from"}, {.name = "to"}};
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer_init(&memory, 0);
-  if (trilha_api_parameters(call, request.page, 2, &memory)) trilha_api_with_outbox(call, list_trail, &request);
+  if (!trilha_api_parameters(call, p, message_id.data != NULL ? 2 : sizeof p / sizeof p[0], &memory)) return;
+  trilha_trail_filter filter = {message_id, p[2].text, p[3].text, p[4].text, p[5].text, p[1].text, p[0].number};
+  trilha_api_with_outbox(call, list_trail, &filter);
 }
 
 void trilha_api_outbox_operations(trilha_call *call) {

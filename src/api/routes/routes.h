@@ -16,6 +16,7 @@
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
+#include "trilha/private/operations.h"
 #include "view/object.h"
 
 enum {
@@ -78,9 +79,8 @@ typedef struct trilha_api_host {
   /* Lends an open outbox. NOT_FOUND (SOURCE_NOT_FOUND), UNAVAILABLE. */
   trilha_status (*take_outbox)(trilha_call *call, trilha_text source, trilha_outbox **ret_outbox, trilha_error *err);
   void (*give_outbox)(trilha_call *call, trilha_text source, trilha_outbox *take_outbox);
-  /* Calls trilha_dead_letters_retry(). The host decides how long that may wait for the consumer. */
-  trilha_status (*retry_dead_letters)(trilha_call *call, trilha_dead_letters_retry_options options,
-                                      trilha_dead_letters_retried *ret_retried, trilha_error *err);
+  /* Calls trilha_dead_letters_run(). The host decides how long that may wait for the consumer. */
+  trilha_status (*retry_dead_letters)(trilha_call *call, trilha_retry_run *run, trilha_error *err);
   /* Records a view of all tenants where there is no event log, and so no audit trail. */
   void (*log_view)(trilha_call *call, trilha_text source, const char *action);
 

@@ -33,6 +33,7 @@ void trilha_view_delayed_cancelled(trilha_buffer *out, trilha_text message_id) {
 
 const char *trilha_view_schedule_state(const trilha_outbox_schedule *schedule) {
   if (schedule->overdue) return "overdue";
+  if (schedule->failing) return "failing";
   return schedule->waiting ? "waiting" : "scheduled";
 }
 
@@ -43,5 +44,7 @@ void trilha_view_schedule(trilha_buffer *out, const trilha_outbox_schedule *sche
   trilha_json_put_text(out, "last_at", schedule->last_at);
   trilha_json_put_text(out, "last_message_id", schedule->last_message_id);
   trilha_json_put_text(out, "next_at", schedule->next_at);
+  trilha_json_put_text(out, "succeeded_at", schedule->succeeded_at);
+  trilha_json_put_text(out, "stuck_message_id", schedule->stuck_message_id);
   trilha_json_put_string(out, "state", trilha_view_schedule_state(schedule));
 }

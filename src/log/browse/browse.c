@@ -277,10 +277,16 @@ static trilha_status visit_group(void *user, const trilha_sql_letter_groups_row 
 }
 
 trilha_status trilha_browse_groups(trilha_store *store, const trilha_dead_letter_groups_filter *filter,
-                                   trilha_dead_letter_group_visit visit, void *user, trilha_error *err) {
+                                   trilha_text error, trilha_text status, trilha_dead_letter_group_visit visit,
+                                   void *user, trilha_error *err) {
   const trilha_sql_letter_groups_params params = {
-      .colonia = filter->colonia, .limit = TRILHA_BROWSE_ROWS_MAX, .by_cause = filter->by_cause};
+      .colonia = filter->colonia,
+      .limit = TRILHA_BROWSE_ROWS_MAX,
+      .by_cause = filter->by_cause,
+      .error = error,
+      .status = trilha_text_is(status, "unresolved") ? (trilha_text){0} : status};
   group_visitor visitor = {visit, user, filter->by_cause};
   const trilha_statement_call call = trilha_sql_letter_groups(&params, visit_group, &visitor);
-  return trilha_statement_on_log(store, call, err);
+  const trilha_status checked = check_status(status, err);
+  return checked == TRILHA_OK ? trilha_statement_on_log(store, call, err) : checked;
 }

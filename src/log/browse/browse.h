@@ -17,6 +17,7 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
                                          trilha_dead_letter_record_visit visit, void *user, int64_t *ret_next,
                                          trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_browse_groups(trilha_store *store, const trilha_dead_letter_groups_filter *filter,
-                                   trilha_dead_letter_group_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+                                   trilha_text error, trilha_text status, trilha_dead_letter_group_visit visit,
+                                   void *user, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

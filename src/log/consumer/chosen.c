@@ -1,74 +1,136 @@
 /* consumer/chosen: requests to retry some of a colony's dead letters, on the asking and on the answering side. */
+#include "base/error.h"
+#include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 #include "store/operator.h"
 
-/* A NULL is kept as 0, which no dead letter has. */
+static trilha_status visit_selected(trilha_store *store, const trilha_chosen_filter *f, bool with_type,
+                                    trilha_sql_letters_to_retry_visit visit, void *user, trilha_error *err) {
+  const trilha_sql_letters_to_retry_params params = {.colonia = f->colonia,
+                                                     .error = f->error,
+                                                     .limit = f->limit,
+                                                     .cause = f->cause,
+                                                     .after_id = f->after_id,
+                                                     .status = f->status,
+                                                     .with_type = with_type};
+  if (f->status.data != NULL && !trilha_text_is(f->status, "pendente") &&
+      !trilha_text_is(f->status, "failed_permanent"))
+    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "status must be pendente or failed_permanent");
+  const trilha_status status = trilha_cause_check_id(f->cause, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(store, trilha_sql_letters_to_retry(&params, visit, user), err)
+                             : status;
+}
+
 static trilha_status keep_id(void *user, const trilha_sql_letters_to_retry_row *row, trilha_error *err) {
   trilha_buffer_append(user, &row->id, sizeof row->id);
   return trilha_buffer_check(user, err);
 }
 
-trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, trilha_text cause,
-                                   int64_t after_id, int64_t limit, trilha_buffer *ids, trilha_error *err) {
-  const trilha_sql_letters_to_retry_params params = {
-      .colonia = colonia, .error = error, .limit = limit, .cause = cause, .after_id = after_id};
-  const trilha_statement_call call = trilha_sql_letters_to_retry(&params, keep_id, ids);
-  const trilha_status status = trilha_cause_check_id(cause, err);
-  return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
-}
-
-typedef struct listeners {
-  trilha_text colonia, tipo;
-  bool has_subscription, has_consumer;
-} listeners;
-
-static trilha_status note_listener(void *user, const trilha_handler_guarantee *handler) {
-  listeners *l = user;
-  if (handler->running && trilha_text_equal(handler->colonia, l->colonia) &&
-      (l->tipo.data == NULL || trilha_text_equal(handler->tipo, l->tipo)))
-    *(trilha_text_is(handler->handler, "subscription") ? &l->has_subscription : &l->has_consumer) = true;
-  return TRILHA_OK;
+trilha_status trilha_chosen_select(trilha_store *store, const trilha_chosen_filter *filter, trilha_buffer *ids,
+                                   trilha_error *err) {
+  return visit_selected(store, filter, false, keep_id, ids, err);
 }
 
 /* A pause does not bind plain subscriptions. */
-trilha_status trilha_chosen_obstacle(trilha_store *store, trilha_text colonia, trilha_text tipo,
-                                     const char **ret_obstacle, trilha_error *err) {
-  listeners found = {.colonia = colonia, .tipo = tipo};
-  bool paused = false;
-  trilha_status status = trilha_consumer_handlers_list(store, note_listener, &found, err);
-  if (status == TRILHA_OK && !found.has_subscription) status = trilha_pause_read(store, colonia, &paused, err);
-  *ret_obstacle = paused ? "colony paused" : found.has_subscription || found.has_consumer ? NULL : "no live listener";
-  return status;
+static trilha_status note_listener(void *user, const trilha_handler_guarantee *handler) {
+  trilha_chosen *c = user;
+  if (!handler->running || !trilha_text_equal(handler->colonia, c->filter.colonia) ||
+      (c->paused && !trilha_text_is(handler->handler, "subscription")))
+    return TRILHA_OK;
+  trilha_buffer_add_text(&c->types, handler->tipo);
+  trilha_buffer_add_char(&c->types, '\0');
+  return c->types.failed;
 }
 
-typedef struct stored_request {
-  int64_t number;
-  bool listening;
-} stored_request;
+trilha_status trilha_chosen_begin(trilha_store *store, trilha_chosen *chosen, trilha_error *err) {
+  const trilha_status status = trilha_pause_read(store, chosen->filter.colonia, &chosen->paused, err);
+  return status == TRILHA_OK ? trilha_consumer_handlers_list(store, note_listener, chosen, err) : status;
+}
+
+void trilha_chosen_done(trilha_chosen *chosen) {
+  trilha_buffer_done(&chosen->types);
+  trilha_buffer_done(&chosen->ids);
+  trilha_buffer_done(&chosen->oldest_type);
+}
+
+trilha_status trilha_chosen_add(trilha_chosen *c, int64_t id, trilha_text tipo, int64_t sequence_number,
+                                trilha_error *err) {
+  c->more = c->selected == c->filter.limit;
+  if (c->more) return TRILHA_OK;
+  if (c->selected++ == 0) {
+    trilha_buffer_add_text(&c->oldest_type, tipo);
+    c->oldest_sequence = sequence_number;
+  }
+  c->last_id = id;
+  size_t at = 0;
+  while (at < c->types.size && !trilha_text_is(tipo, c->types.data + at)) at += strlen(c->types.data + at) + 1;
+  if (at < c->types.size) trilha_buffer_append(&c->ids, &id, sizeof id);
+  return trilha_buffer_check(c->ids.failed != TRILHA_OK ? &c->ids : &c->oldest_type, err);
+}
+
+static trilha_status add_row(void *user, const trilha_sql_letters_to_retry_row *row, trilha_error *err) {
+  return trilha_chosen_add(user, row->id, row->tipo, row->sequence_number, err);
+}
+
+trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, trilha_error *err) {
+  trilha_chosen_filter filter = chosen->filter;
+  filter.limit++;
+  return visit_selected(store, &filter, true, add_row, chosen, err);
+}
+
+const char *trilha_chosen_obstacle(const trilha_chosen *c) {
+  if (c->types.size > 0 && (c->ids.size > 0 || c->selected == 0)) return NULL;
+  return c->paused ? "colony paused" : c->types.size == 0 ? "no live listener" : "no handler for the type";
+}
+
+/* Inherited dead letters are older than the copy's own. */
+trilha_status trilha_chosen_check_copy(trilha_store *store, const trilha_chosen *c, trilha_error *err) {
+  bool inherited = false;
+  const trilha_status status =
+      trilha_event_is_inherited(store, trilha_buffer_text(&c->oldest_type), c->oldest_sequence, &inherited, err);
+  return status == TRILHA_OK && inherited ? trilha_consumer_copy_held(err) : status;
+}
 
 static trilha_status keep_request(void *user, const trilha_sql_letters_request_row *row, trilha_error *err) {
-  *(stored_request *)user = (stored_request){row->request, row->listening};
+  *(int64_t *)user = row->listening ? row->request : 0;
   return TRILHA_OK;
 }
 
-trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
-                                    const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
-                                    trilha_error *err) {
-  TRILHA_BUFFER_SCOPED json;
-  trilha_buffer_init(&json, 0);
-  for (size_t i = 0; i < count; i++) {
+trilha_status trilha_chosen_request(trilha_store *store, const trilha_chosen *chosen, const trilha_audit_row *audit,
+                                    int64_t *ret_request, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  const int64_t *ids = (const int64_t *)(const void *)chosen->ids.data;
+  for (size_t i = 0; i < chosen->ids.size / sizeof *ids; i++) {
     trilha_buffer_add_char(&json, i == 0 ? '[' : ',');
     trilha_buffer_add_i64(&json, ids[i]);
   }
   trilha_buffer_add_char(&json, ']');
-  trilha_sql_letters_request_params params = {.colonia = colonia, .ids = trilha_buffer_text(&json)};
-  params.audit = *audit;
-  stored_request request = {0};
-  const trilha_statement_call call = trilha_sql_letters_request(&params, keep_request, &request);
-  trilha_status status = trilha_buffer_check(&json, err);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(r->store, call, err);
-  return status == TRILHA_OK ? trilha_reprocess_await(r, request.number, request.listening, wait_ms, ret_done, err)
-                             : status;
+  const trilha_sql_letters_request_params params = {
+      .colonia = chosen->filter.colonia, .ids = trilha_buffer_text(&json), .audit = *audit};
+  const trilha_statement_call call = trilha_sql_letters_request(&params, keep_request, ret_request);
+  const trilha_status status = trilha_buffer_check(&json, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
+}
+
+trilha_status trilha_chosen_await(const trilha_reprocessor *r, int64_t *request, unsigned wait_ms,
+                                  trilha_reprocessed *ret_done, trilha_error *err) {
+  const trilha_sql_request_holders_params params = {.request = *request};
+  int64_t holders = 0;
+  bool withdrawn;
+  trilha_status status = trilha_statement_on_log(r->store, trilha_sql_request_holders_into(&params, &holders), err);
+  if (status == TRILHA_OK) status = trilha_reprocess_wait(r, params.request, holders > 0 ? wait_ms : 1, ret_done, err);
+  const bool unfinished =
+      status == TRILHA_OK && trilha_text_is(trilha_text_of(ret_done->reason), "not finished in time");
+  if (!unfinished || holders == 0) *request = 0;
+  if (!unfinished || holders > 0) return status;
+  return r->store->delivery->request_withdraw(r->store, params.request, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS),
+                                              &withdrawn, err);
+}
+
+/* A NULL is kept as 0, which no dead letter has. */
+static trilha_status keep_requested(void *user, const trilha_sql_letters_requested_row *row, trilha_error *err) {
+  trilha_buffer_append(user, &row->id, sizeof row->id);
+  return trilha_buffer_check(user, err);
 }
 
 trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,
@@ -77,16 +139,17 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
   TRILHA_BUFFER_SCOPED ids;
   trilha_buffer_init(&ids, 0);
   const trilha_sql_letters_requested_params params = {.lease = *lease};
-  const trilha_statement_call call = trilha_sql_letters_requested(&params, keep_id, &ids);
+  const trilha_statement_call call = trilha_sql_letters_requested(&params, keep_requested, &ids);
   trilha_status status = trilha_statement_on_log(r->store, call, err);
   if (status != TRILHA_OK || ids.size == 0) return status; /* none: a newer holder has taken the requests */
   trilha_reprocess_how chosen = *how;
   chosen.ids = (const int64_t *)(const void *)ids.data;
   chosen.id_count = ids.size / sizeof *chosen.ids;
-  bool all = false;
-  for (size_t i = 0; i < chosen.id_count; i++) all |= chosen.ids[i] == 0;
+  chosen.requests_of = lease;
+  for (size_t i = 0; i < chosen.id_count; i++)
+    if (chosen.ids[i] == 0) chosen.id_count = 0;
   trilha_error own = {0};
-  status = trilha_reprocess_rows(r, all ? how : &chosen, ret_done, &own);
+  status = trilha_reprocess_rows(r, &chosen, ret_done, &own);
   if (status == TRILHA_OK || !trilha_reprocess_left_unreadable(&own)) return trilha_error_copy(err, &own);
   /* A consumer that has caught up must not end because an old file is out of reach. */
   trilha_fields fields = {0};
@@ -97,9 +160,11 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
   return TRILHA_OK;
 }
 
-void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, const trilha_reprocessed *done) {
+/* The store adds up the successes, and replaces the failures. */
+void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, trilha_reprocessed *done) {
   const trilha_sql_request_progress_params params = {
       .lease = *lease, .reprocessados = done->reprocessados, .failed = done->failed};
-  if (done->reprocessados + done->failed > 0)
-    (void)!trilha_statement_on_log(store, trilha_sql_request_progress(&params), NULL);
+  if (done->reprocessados + done->failed > 0 &&
+      trilha_statement_on_log(store, trilha_sql_request_progress(&params), NULL) == TRILHA_OK)
+    done->reprocessados = 0;
 }

@@ -93,8 +93,9 @@ typedef struct trilha_reprocess_how {
   bool until_drain;          /* no further row is taken once the application drains */
   const _Atomic bool *stop;  /* may be NULL */
   trilha_consumer *consumer; /* no further row is taken when it must end; may be NULL */
-  trilha_current_call *current;  /* may be NULL */
-  const trilha_audit_row *audit; /* written with the first rows that are taken; NULL: their request was */
+  trilha_current_call *current;    /* may be NULL */
+  const trilha_lease *requests_of; /* whose requests get the counts during the run; may be NULL */
+  const trilha_audit_row *audit;   /* written with the first rows that are taken; NULL: their request was */
 } trilha_reprocess_how;
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,
                                     trilha_reprocessed *ret_reprocessed, trilha_error *err) TRILHA_MUST_USE;

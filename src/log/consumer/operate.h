@@ -50,18 +50,44 @@ trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, tr
                                     trilha_consumer_state *items, size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* chosen.c */
-/* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */
-trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, trilha_text cause,
-                                   int64_t after_id, int64_t limit, trilha_buffer *ids,
+/* Selects among a colony's dead letters that can be retried, oldest first. An absent text matches all. */
+typedef struct trilha_chosen_filter {
+  trilha_text colonia, error, cause, status;
+  int64_t after_id, limit;
+} trilha_chosen_filter;
+/* Appends their ids, as int64_t. */
+trilha_status trilha_chosen_select(trilha_store *store, const trilha_chosen_filter *filter, trilha_buffer *ids,
                                    trilha_error *err) TRILHA_MUST_USE;
-/* Why no process would take a request of this colony now: "colony paused" or "no live listener". NULL: one would.
- * `tipo` absent: for any type. */
-trilha_status trilha_chosen_obstacle(trilha_store *store, trilha_text colonia, trilha_text tipo,
-                                     const char **ret_obstacle, trilha_error *err) TRILHA_MUST_USE;
-/* Stores a request for these dead letters, with its audit row, and waits for the colony's processes. */
-trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
-                                    const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
-                                    trilha_error *err) TRILHA_MUST_USE;
+
+/* The dead letters of one retry, and the colony's processes that can run them. */
+typedef struct trilha_chosen {
+  trilha_chosen_filter filter;
+  bool paused;
+  trilha_buffer types; /* that a process would handle now, each terminated */
+  trilha_buffer ids;   /* of the selected ones that have such a type, as int64_t */
+  int64_t selected, last_id;
+  bool more;
+  trilha_buffer oldest_type;
+  int64_t oldest_sequence;
+} trilha_chosen;
+/* Reads the processes of chosen->filter.colonia. Call trilha_chosen_done() even if it fails. */
+trilha_status trilha_chosen_begin(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
+void trilha_chosen_done(trilha_chosen *chosen);
+trilha_status trilha_chosen_add(trilha_chosen *chosen, int64_t id, trilha_text tipo, int64_t sequence_number,
+                                trilha_error *err) TRILHA_MUST_USE;
+/* Adds those that chosen->filter selects. */
+trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
+/* Why no process would run any of them now, as a trilha_reprocessed.reason. NULL: one would. */
+const char *trilha_chosen_obstacle(const trilha_chosen *chosen);
+/* CONFLICT (COPY_HELD) if the database looks like a copy that has inherited one of them. */
+trilha_status trilha_chosen_check_copy(trilha_store *store, const trilha_chosen *chosen,
+                                       trilha_error *err) TRILHA_MUST_USE;
+/* Stores a request for chosen->ids, with its audit row. *ret_request is 0 if no process listens any more. */
+trilha_status trilha_chosen_request(trilha_store *store, const trilha_chosen *chosen, const trilha_audit_row *audit,
+                                    int64_t *ret_request, trilha_error *err) TRILHA_MUST_USE;
+/* Waits for a request. *request becomes 0 if it has ended, or if no running process was left to finish it. */
+trilha_status trilha_chosen_await(const trilha_reprocessor *r, int64_t *request, unsigned wait_ms,
+                                  trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
 /* Whether this error of trilha_reprocess_rows() only says that some archived events could not be read. */
 bool trilha_reprocess_left_unreadable(const trilha_error *error);
 /* trilha_reprocess_rows() for the requests that the lease's holder has just taken: all pending dead letters, or only
@@ -69,12 +95,12 @@ bool trilha_reprocess_left_unreadable(const trilha_error *error);
 trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,
                                          const trilha_reprocess_how *how, trilha_reprocessed *ret_done,
                                          trilha_error *err) TRILHA_MUST_USE;
-/* Stores the counts of a run that was cut short, if it can. The requests stay open for the next holder. */
-void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, const trilha_reprocessed *done);
+/* Stores the counts so far in the requests, which stay open. The successes that it has stored leave *done. */
+void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, trilha_reprocessed *done);
 
-/* reprocess.c: waits for a stored request, or withdraws it if no process listens. */
-trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
-                                     trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
+/* reprocess.c: waits for a stored request. The reason is "not finished in time" if that has not ended. */
+trilha_status trilha_reprocess_wait(const trilha_reprocessor *r, int64_t request, unsigned wait_ms,
+                                    trilha_reprocessed *done, trilha_error *err) TRILHA_MUST_USE;
 
 /* Adds the numbers about concurrency to a list of consumers. */
 trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,

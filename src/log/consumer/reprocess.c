@@ -16,7 +16,7 @@
 #include "consumer/operate.h"
 #include "seal/find.h"
 
-enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000, SLOW_FAILURE_MS = 2000 };
+enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000, SLOW_FAILURE_MS = 2000, PROGRESS_MS = 250 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -312,6 +312,7 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   trilha_error unreadable = {0};
   atomic_bool skips_files = false;
   bool in_copy = false;
+  trilha_deadline progress_at = trilha_deadline_in_ms(PROGRESS_MS);
   trilha_status status = trilha_event_is_inherited(r->store, (trilha_text){0}, 0, &in_copy, err);
   if (status == TRILHA_OK) status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
@@ -319,6 +320,10 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
     if (must_end(r, how)) {
       done->reason = "not finished in time";
       break;
+    }
+    if (how->requests_of != NULL && trilha_deadline_passed(progress_at)) {
+      trilha_reprocess_note_progress(r->store, how->requests_of, done);
+      progress_at = trilha_deadline_in_ms(PROGRESS_MS);
     }
     retry t = {.r = r, .how = how, .done = done, .in_copy = in_copy, .lease_ms = held.lease_ms};
     trilha_error own = {0};
@@ -375,8 +380,8 @@ trilha_status trilha_reprocess_explain(const trilha_reprocessor *r, const trilha
 
 /* --- a whole colony --------------------------------------------------------------------------------------------- */
 
-static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsigned wait_ms, trilha_reprocessed *done,
-                              trilha_error *err) {
+trilha_status trilha_reprocess_wait(const trilha_reprocessor *r, int64_t request, unsigned wait_ms,
+                                    trilha_reprocessed *done, trilha_error *err) {
   const trilha_delivery_operations *op = r->store->delivery;
   trilha_deadline end = trilha_deadline_in_ms(wait_ms == 0 ? WAIT_DEFAULT_MS : wait_ms);
   const trilha_bus_phase first_phase = trilha_bus_phase_of(r->bus);
@@ -386,7 +391,7 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
         op->request_read(r->store, request, soon(), &finished, &done->reprocessados, &done->failed, err);
     if (status != TRILHA_OK) return status;
     if (finished) {
-      if (done->reprocessados + done->failed == 0) done->reason = "nothing pending";
+      done->reason = done->reprocessados + done->failed == 0 ? "nothing pending" : NULL;
       return trilha_reprocess_explain(r, done, err);
     }
     /* A shutdown may have stopped the consumer that would answer, and it waits for this call. */
@@ -394,9 +399,8 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
     if (trilha_deadline_passed(end) || phase != first_phase || phase == TRILHA_BUS_CLOSING) break;
     trilha_clock_sleep_ms(POLL_MS);
   }
-  bool withdrawn;
   done->reason = "not finished in time";
-  return op->request_withdraw(r->store, request, soon(), &withdrawn, err);
+  return TRILHA_OK;
 }
 
 trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text colonia, const char **ret_obstacle,
@@ -405,9 +409,14 @@ trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text
   trilha_text *types = NULL;
   size_t type_count = 0;
   *ret_obstacle = NULL;
-  const trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
+  trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
   if (status != TRILHA_OK || type_count != 0) return status;
-  return trilha_chosen_obstacle(r->store, colonia, (trilha_text){0}, ret_obstacle, err);
+  trilha_chosen pending = {.filter = {.colonia = colonia, .status = TRILHA_TEXT("pendente"), .limit = INT64_MAX - 1}};
+  status = trilha_chosen_begin(r->store, &pending, err);
+  if (status == TRILHA_OK) status = trilha_chosen_add_all(r->store, &pending, err);
+  if (status == TRILHA_OK) *ret_obstacle = trilha_chosen_obstacle(&pending);
+  trilha_chosen_done(&pending);
+  return status;
 }
 
 trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text colonia, trilha_text user,
@@ -427,19 +436,15 @@ trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text c
   trilha_arena_done(&arena);
   if (status != TRILHA_OK || type_count != 0) return status;
   int64_t request;
-  bool listening;
+  bool listening, withdrawn;
   const trilha_delivery_operations *op = r->store->delivery;
   status = op->request_create(r->store, colonia, user, audit, soon(), &request, &listening, err);
   if (status != TRILHA_OK) return status;
-  return trilha_reprocess_await(r, request, listening, wait_ms, ret_reprocessed, err);
-}
-
-trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
-                                     trilha_reprocessed *ret_done, trilha_error *err) {
-  bool withdrawn;
-  if (listening) return wait_for(r, request, wait_ms, ret_done, err);
-  ret_done->reason = "no live listener";
-  return r->store->delivery->request_withdraw(r->store, request, soon(), &withdrawn, err);
+  ret_reprocessed->reason = "no live listener";
+  if (listening) status = trilha_reprocess_wait(r, request, wait_ms, ret_reprocessed, err);
+  if (status != TRILHA_OK || !trilha_text_is(trilha_text_of(ret_reprocessed->reason), "not finished in time"))
+    return status;
+  return op->request_withdraw(r->store, request, soon(), &withdrawn, err);
 }
 
 /* --- one event ---------------------------------------------------------------------------------------------------- */

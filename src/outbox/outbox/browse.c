@@ -10,6 +10,7 @@
 #include "outbox/outbox.h"
 #include "store/operator.h"
 #include "trilha/outbox_browse.h"
+#include "trilha/private/operations.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -359,13 +360,27 @@ trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_
 typedef struct trail_page {
   trilha_outbox_trail_visit visit;
   void *user;
-  int64_t rows, limit, below[2];
+  const trilha_trail_filter *filter;
+  int64_t from_us, to_us, rows, limit, unread, below[2]; /* unread: rows of the statement that may still be examined */
+  bool more;
 } trail_page;
+
+static bool is_wanted(const trail_page *page, const trilha_sql_trail_row *row) {
+  const trilha_trail_filter *f = page->filter;
+  int64_t at_us = 0;
+  (void)trilha_timestamp_parse(row->at, &at_us);
+  return at_us >= page->from_us && at_us <= page->to_us &&
+         (f->action.data == NULL || trilha_text_equal(f->action, row->action)) &&
+         (f->user.data == NULL || trilha_text_equal(f->user, row->user));
+}
 
 static trilha_status visit_entry(void *user, const trilha_sql_trail_row *row, trilha_error *err) {
   trail_page *page = user;
-  if (page->rows++ == page->limit) return TRILHA_OK;
+  const bool wanted = is_wanted(page, row);
+  page->more |= page->unread-- == 0 || (wanted && page->rows++ == page->limit);
+  if (page->more) return TRILHA_OK;
   page->below[row->is_maintenance] = row->id;
+  if (!wanted) return TRILHA_OK;
   const trilha_outbox_trail_entry entry = {.at = row->at,
                                            .action = row->action,
                                            .user = row->user,
@@ -386,21 +401,25 @@ static bool read_trail_cursor(trilha_text text, int64_t below[2]) {
          trilha_inbox_place_number((trilha_text){dash + 1, text.size - size - 1}, &below[1]);
 }
 
-trilha_status trilha_outbox_trail(trilha_outbox *outbox, trilha_text message_id, trilha_text after, int64_t limit,
-                                  trilha_outbox_trail_visit visit, void *user, char ret_next[TRILHA_OUTBOX_CURSOR_SIZE],
-                                  trilha_error *error) {
+trilha_status trilha_outbox_trail_search(trilha_outbox *outbox, const trilha_trail_filter *filter,
+                                         trilha_outbox_trail_visit visit, void *user,
+                                         char ret_next[TRILHA_OUTBOX_CURSOR_SIZE], trilha_error *error) {
   static const int64_t above_all = INT64_C(999999999999999999); /* the most digits that a cursor takes */
   if (outbox == NULL || visit == NULL || ret_next == NULL)
     return trilha_outbox_missing(error, "the outbox, the visitor and ret_next");
-  trail_page page = {visit, user, 0, trilha_page_rows(limit), {above_all, above_all}};
-  if (after.data != NULL && !read_trail_cursor(after, page.below)) return bad_cursor(error);
+  const trilha_trail_filter *f = filter;
+  const bool scans = f->action.data != NULL || f->user.data != NULL || f->from.data != NULL || f->to.data != NULL;
+  trail_page page = {
+      visit, user, f, INT64_MIN, INT64_MAX, .limit = trilha_page_rows(f->limit), .below = {above_all, above_all}};
+  page.unread = scans ? TRILHA_OUTBOX_SCAN_MAX : page.limit;
+  if (f->after.data != NULL && !read_trail_cursor(f->after, page.below)) return bad_cursor(error);
   char id[TRILHA_UUID_TEXT_SIZE];
-  const bool of_message = message_id.data != NULL;
-  trilha_sql_trail_params params = {.below_operation = page.below[0],
-                                    .below_maintenance = page.below[1],
-                                    .limit = page.limit + 1,
-                                    .message_id = message_id};
-  trilha_status status = of_message ? message_value(message_id, id, &params.message_id, error) : TRILHA_OK;
+  const bool of_message = f->message_id.data != NULL;
+  trilha_sql_trail_params params = {
+      .below_operation = page.below[0], .below_maintenance = page.below[1], .limit = page.unread + 1};
+  trilha_status status = of_message ? message_value(f->message_id, id, &params.message_id, error) : TRILHA_OK;
+  if (status == TRILHA_OK && f->from.data != NULL) status = trilha_moment_bound(f->from, true, 1, &page.from_us, error);
+  if (status == TRILHA_OK && f->to.data != NULL) status = trilha_moment_bound(f->to, false, 1, &page.to_us, error);
   if (status == TRILHA_OK)
     status = trilha_statement_on_outbox(outbox->store,
                                         of_message ? trilha_sql_trail_of_message(&params, visit_entry, &page)
@@ -408,7 +427,14 @@ trilha_status trilha_outbox_trail(trilha_outbox *outbox, trilha_text message_id,
                                         error);
   if (status != TRILHA_OK) return status;
   ret_next[0] = '\0';
-  if (page.rows > page.limit)
+  if (page.more)
     snprintf(ret_next, TRILHA_OUTBOX_CURSOR_SIZE, "%lld-%lld", (long long)page.below[0], (long long)page.below[1]);
   return TRILHA_OK;
+}
+
+trilha_status trilha_outbox_trail(trilha_outbox *outbox, trilha_text message_id, trilha_text after, int64_t limit,
+                                  trilha_outbox_trail_visit visit, void *user, char ret_next[TRILHA_OUTBOX_CURSOR_SIZE],
+                                  trilha_error *error) {
+  const trilha_trail_filter filter = {.message_id = message_id, .after = after, .limit = limit};
+  return trilha_outbox_trail_search(outbox, &filter, visit, user, ret_next, error);
 }

@@ -120,6 +120,8 @@ typedef struct listing {
 
 static trilha_status visit_row(void *user, const trilha_sql_schedules_row *row, trilha_error *err) {
   const listing *l = user;
+  const bool failing = row->failed_message_id.data != NULL;
+  const trilha_text awaited = row->is_waiting ? row->awaited_message_id : (trilha_text){0};
   const trilha_outbox_schedule schedule = {.name = row->name,
                                            .cron = row->cron,
                                            .time_zone = row->time_zone,
@@ -127,7 +129,10 @@ static trilha_status visit_row(void *user, const trilha_sql_schedules_row *row, 
                                            .last_message_id = row->last_message_id,
                                            .next_at = row->next_at,
                                            .waiting = row->is_waiting,
-                                           .overdue = row->is_overdue};
+                                           .overdue = row->is_overdue,
+                                           .failing = failing,
+                                           .succeeded_at = row->succeeded_at,
+                                           .stuck_message_id = failing ? row->failed_message_id : awaited};
   return l->visit(l->user, &schedule);
 }
 

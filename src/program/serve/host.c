@@ -46,13 +46,12 @@ static void give_outbox(trilha_call *call, trilha_text source, trilha_outbox *ou
 }
 
 /* A retry waits for another process, so only some of the server's threads may do it at once. */
-static trilha_status retry_dead_letters(trilha_call *call, trilha_dead_letters_retry_options options,
-                                        trilha_dead_letters_retried *ret_retried, trilha_error *err) {
+static trilha_status retry_dead_letters(trilha_call *call, trilha_retry_run *run, trilha_error *err) {
   trilha_serve *serve = trilha_serve_of(call);
-  options.wait_ms = serve->reprocess_wait_ms;
+  run->options.wait_ms = serve->reprocess_wait_ms;
   const trilha_status status =
-      atomic_fetch_add(&serve->reprocesses, 1) < serve->reprocess_most || options.dry_run
-          ? trilha_dead_letters_retry(call->log, &options, ret_retried, err)
+      atomic_fetch_add(&serve->reprocesses, 1) < serve->reprocess_most || run->options.dry_run
+          ? trilha_dead_letters_run(call->log, run, err)
           : trilha_error_set(err, TRILHA_UNAVAILABLE, "REPROCESS_BUSY", "other retries are waiting");
   atomic_fetch_sub(&serve->reprocesses, 1);
   return status;

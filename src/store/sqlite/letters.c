@@ -154,12 +154,15 @@ trilha_status trilha_sqlite_letter_resolve(trilha_sqlite_connection *c, const un
   trilha_sqlite_bind(s, 3, trilha_text_of(now));
   status = trilha_sqlite_change(c, s, &changes, err);
   *ret_resolved = changes > 0;
-  if (status != TRILHA_OK || changes == 0) return status;
-  status = trilha_sqlite_prepare(c, TRILHA_SQLITE_DEAD_LETTER_LEASE_DROP_OF_EVENT, &s, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(s, 1, trilha_text_of(id));
-  trilha_sqlite_bind(s, 2, colonia);
-  return trilha_sqlite_execute(c, s, err);
+  for (int i = 0; status == TRILHA_OK && changes > 0 && i < 2; i++) {
+    status = trilha_sqlite_prepare(
+        c, i == 0 ? TRILHA_SQLITE_DEAD_LETTER_LEASE_DROP_OF_EVENT : TRILHA_SQLITE_DEAD_LETTER_END_DISMISSAL, &s, err);
+    if (status != TRILHA_OK) return status;
+    trilha_sqlite_bind(s, 1, trilha_text_of(id));
+    trilha_sqlite_bind(s, 2, colonia);
+    status = trilha_sqlite_execute(c, s, err);
+  }
+  return status;
 }
 
 trilha_status trilha_sqlite_dead_letter_resolve(trilha_store *store, const unsigned char event_id[16],

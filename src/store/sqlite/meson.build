@@ -170,6 +170,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270109122000_outbox_served_occurrences.sql',
     '../../../sql/sqlite/outbox/20270109150000_outbox_declared_inbox.sql',
     '../../../sql/sqlite/outbox/20270109160000_outbox_limits.sql',
+    '../../../sql/sqlite/outbox/20270109170000_outbox_schedule_success.sql',
     '../../../sql/sqlite/outbox/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -212,6 +212,28 @@ def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> 
             consumer.communicate()
 
 
+def test_a_dump_has_one_finding_and_its_dead_letters_wait_until_a_detach_dismisses_them() -> None:
+    with Scene() as scene:
+        with_consumers(scene)
+        scene.app.folder.run("consume", "--colony", "mail", "--type", "pedido.criado", "--once", "--each", "--exec", "false", TRILHA_STORE=scene.app.url)
+        production(scene)
+        copy = dumped(scene)
+        worker = copy.start(*WORKER, "--exec", "true", stderr="worker.log")
+        try:
+            wait_until(lambda: [lane.get("held") for lane in lanes(copy)] == ["COPY_HELD"] * 2, "both lanes are held")
+            found = parsed(copy.folder.run("doctor", "--json", TRILHA_STORE=copy.url).out)
+        finally:
+            worker.terminate()
+            worker.communicate()
+        finding, *others = (row for row in found if row.get("level") == "problem")
+        assert not others, [row["text"] for row in (finding, *others)]
+        assert finding["kind"] == "copy_held" and "production or a copy?" in finding["text"] and "stop its services" in finding["text"], finding
+        for selection in (("--colony", "mail", "--yes"), ("1",)):
+            assert "COPY_HELD" in copy.run("retry", *selection, "--reason", "test", status=1).err
+        detach(copy, "--force")
+        assert [len(parsed(copy.run("dlq", "list", "--status", status, "--json").out)) for status in ("dismissed", "resolved")] == [1, 0]
+
+
 @tap.only_if(KIND == "sqlite")
 def test_a_moved_file_holds_nothing() -> None:
     with Scene() as scene:

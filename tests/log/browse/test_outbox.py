@@ -53,6 +53,13 @@ def test_failed_attempts_are_kept_masked_bounded_and_purged_with_the_message():
         assert pick(trail, "action", "message_id", "rows") == (
             [("trilha.outbox-message.purged", None, 2)] + 2 * [("trilha.outbox-message.retried", message, None)])
         assert sum(server.pages(f"{BASE}/messages/{message}/operations?limite=1"), []) == trail[1:]
+        user, at = trail[1]["user"], trail[0]["at"]
+        for query, rows in (("action=trilha.outbox-message.retried", trail[1:]), (f"user={user}&to={trail[1]['at']}", trail[1:]), (f"from={at}", trail[:1]),
+                            ("user=nobody", [])):
+            assert sum(server.pages(f"{BASE}/operations?limite=1&{query}"), []) == rows, query
+        server.ask(BASE + "/operations?from=never", status=400)
+        for name, count in ((user, 2), ("nobody", 0)):
+            assert len(server.succeed("audit", "list", "--by", name, "--action", trail[1]["action"], "--json").splitlines()) == count
 
 
 def test_a_paused_destination_gets_nothing_even_after_a_restore_while_others_go_on():

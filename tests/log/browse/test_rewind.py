@@ -57,10 +57,19 @@ def test_a_rewind_delivers_every_event_that_its_preview_counts():
         assert (preview["repeated"], preview["dismissed"], preview["dismissed_ids"]) == (7, 1, [dismissed])
         assert server.rows("/api/v1/consumers")[0]["lag_events"] == 7
         assert consume(server) == [1, 2, 3, 4, 5, 6, 7]
-        assert letters(server)[4] == ("resolved", False) and consume(server) == []
+        assert set(letters(server).values()) == {("resolved", False)} and consume(server) == []
+        assert server.ask(f"/api/v1/dead-letters/{dismissed}/retry", WHY)["selected"] == 0
         preview = move(server, "3")
         assert preview["repeated"] == 4 and "dismissed" not in preview
         assert consume(server, "nothing fails", "--concurrency", "3", "--order-by", "none") == [4, 5, 6, 7]
+
+
+def test_concurrent_handlers_resolve_a_dismissed_dead_letter_too():
+    with Checked() as server:
+        close_letters(server)
+        move(server, "2")
+        assert consume(server, "nothing fails", "--concurrency", "3", "--order-by", "none") == [3, 4, 5, 6, 7]
+        assert letters(server)[3] == ("resolved", False)
 
 
 def test_a_rewind_lifts_the_skip_only_once():

@@ -269,6 +269,39 @@ static void an_occurrence_that_fails_alone_for_a_day_gives_way(void **state) {
   end(&w);
 }
 
+static trilha_status note_outcome(void *user, const trilha_outbox_schedule *s) {
+  (void)snprintf(user, LIST_SIZE, "%d|%s|%s", s->failing, s->succeeded_at.size > 0 ? s->succeeded_at.data : "",
+                 s->stuck_message_id.size > 0 ? s->stuck_message_id.data : "");
+  return TRILHA_OK;
+}
+
+static void a_schedule_fails_until_an_occurrence_succeeds_and_keeps_its_last_success(void **state) {
+  world w = begin(state);
+  char sent[LIST_SIZE] = "", id[40], expected[LIST_SIZE], listed[LIST_SIZE];
+  for (int hour = 1; hour <= 2; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  trilha_producer_text(&w.p, "SELECT message_id FROM {p}outbox_message", id, sizeof id);
+  (void)snprintf(expected, sizeof expected, "0||%s", id);
+  CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, listed, error));
+  assert_string_equal(listed, expected);
+
+  expected[0] = '1';
+  trilha_producer_deliver(*state, "everything", fail_at_one, sent);
+  CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, listed, error));
+  assert_string_equal(listed, expected);
+  trilha_producer_run(&w.p, "UPDATE {p}outbox_lane SET state = 'X'");
+  CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, listed, error));
+  assert_string_equal(listed, expected);
+
+  assert_sends_in_two_passes(&w, "everything", "02 ");
+  CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, expected, error));
+  assert_true(strncmp(expected, "0|20", 4) == 0 && expected[strlen(expected) - 1] == '|');
+  (void)read_state(&w, &HOURLY);
+  trilha_producer_run(&w.p, "DELETE FROM {p}outbox_delivery");
+  CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, listed, error));
+  assert_string_equal(listed, expected);
+  end(&w);
+}
+
 static void a_definition_stays_in_force_while_a_live_build_has_it(void **state) {
   world w = begin(state);
   offer(&w, &HOURLY, HOUR(1), FUTURE_MS);
@@ -414,6 +447,7 @@ int main(void) {
       TEST(an_occurrence_that_went_only_to_absent_handlers_does_not_hold_up_one_that_has_returned),
       TEST(a_silent_worker_holds_up_occurrences_only_if_no_other_gets_them),
       TEST(an_occurrence_that_fails_alone_for_a_day_gives_way),
+      TEST(a_schedule_fails_until_an_occurrence_succeeds_and_keeps_its_last_success),
       TEST(a_definition_stays_in_force_while_a_live_build_has_it),
       TEST(a_change_after_downtime_counts_from_the_first_missed_occurrence),
       TEST(a_name_belongs_to_one_application_while_it_runs),

@@ -12,6 +12,8 @@ foreach store : ['sqlite', 'postgresql']
   endforeach
   test('console-screens-' + store, python, args : [files('test_screens.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  test('console-results-' + store, python, args : [files('test_results.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'],
-    depends : exe_trilha, timeout : 600, env : ['TRILHA_TEST_STORE=' + store])
+  foreach name : ['results', 'selections']
+    test('console-@0@-@1@'.format(name, store), python, args : [files('test_results.py'), exe_trilha, name + '.mjs'], protocol : 'tap',
+      suite : ['console', 'processes'], depends : exe_trilha, timeout : 600, env : ['TRILHA_TEST_STORE=' + store])
+  endforeach
 endforeach

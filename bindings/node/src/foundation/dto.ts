@@ -204,7 +204,8 @@ export interface Reprocessed {
   reprocessados: number;
   /** Dead letters that failed again; absent when none did. */
   falhas?: number;
-  /** Why pending dead letters were not run: 'colony paused', 'no live listener' or 'not finished in time'. */
+  /** Why pending dead letters were not run: 'colony paused', 'no live listener', 'no handler for the type' or
+   * 'not finished in time'. */
   motivo?: string;
 }
 

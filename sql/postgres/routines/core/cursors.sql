@@ -209,13 +209,16 @@ BEGIN
         SET status = 'resolved', resolvido_em = clock_timestamp()
         WHERE d.event_id = ANY (p_resolved)
             AND d.colonia = p_colonia
-            AND d.status IN ('pendente', 'retrying', 'failed_permanent')
+            AND (d.status <> 'resolved'
+                OR (SELECT true FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id))
         RETURNING d.id
     )
     SELECT array_agg(r.id)
     INTO closed
     FROM resolved r;
-    IF closed IS NOT NULL THEN DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (closed); END IF;
+    IF closed IS NULL THEN RETURN true; END IF;
+    DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (closed);
+    DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (closed);
     RETURN true;
 END
 $$;

@@ -107,18 +107,20 @@ BEGIN
 END
 $$;
 
--- Resolves a colony's open dead letter for an event and deletes its lease. False: there was none.
+-- Resolves a colony's open or dismissed dead letter for an event and deletes its lease. False: there was none.
 CREATE OR REPLACE FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     closed bigint;
 BEGIN
-    UPDATE core.dead_letter_queue
+    UPDATE core.dead_letter_queue d
     SET status = 'resolved', resolvido_em = clock_timestamp()
-    WHERE event_id = p_event_id AND colonia = p_colonia AND status IN ('pendente', 'retrying', 'failed_permanent')
-    RETURNING id
+    WHERE d.event_id = p_event_id AND d.colonia = p_colonia
+        AND (d.status <> 'resolved' OR (SELECT true FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id))
+    RETURNING d.id
     INTO closed;
     IF closed IS NULL THEN RETURN false; END IF;
+    DELETE FROM core.dead_letter_dismissal WHERE dead_letter_id = closed;
     DELETE FROM core.dead_letter_lease WHERE dead_letter_id = closed;
     RETURN true;
 END

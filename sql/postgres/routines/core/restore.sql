@@ -17,6 +17,11 @@ BEGIN
     SELECT p_last, coalesce(max(c.confirmed), 0)
     FROM core.archive_claim c;
     DELETE FROM core.dead_letter_lease;
+    INSERT INTO core.dead_letter_dismissal (dead_letter_id, user_name, reason)
+    SELECT d.id, p_user, p_reason
+    FROM core.dead_letter_queue d
+    WHERE d.status <> 'resolved'
+    ON CONFLICT DO NOTHING;
     UPDATE core.dead_letter_queue d
     SET status = 'resolved', resolvido_em = clock_timestamp()
     WHERE d.status <> 'resolved';

@@ -57,8 +57,58 @@ BEGIN
 END
 $$;
 
+-- The two latest occurrences of a schedule that have entered their lanes. succeeded_at: when the last destination took
+-- one; NULL while one has not, and after a discard. No locks. Index: those of the message ids, and the deliveries' key.
+CREATE OR REPLACE FUNCTION {{p}}outbox_occurrences(p_name text)
+    RETURNS TABLE (message_id uuid, tenant_id text, aggregate_id bigint, destinations bigint, succeeded_at timestamptz)
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+    SELECT m.message_id, m.tenant_id, m.aggregate_id, m.destinations, (
+        SELECT CASE WHEN count(*) = count(y.delivered_at) THEN max(y.delivered_at) END
+        FROM {{p}}outbox_destination t
+        LEFT JOIN {{p}}outbox_delivery y ON y.aggregate_id = m.aggregate_id AND y.destination = t.destination
+            AND m.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+        WHERE (m.destinations >> t.destination) & 1 = 1 AND NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_operation o
+            WHERE o.message_id = m.message_id AND o.action || '' = 'trilha.outbox-message.discarded'))
+    FROM {{p}}outbox_message m
+    WHERE m.message_id = ANY ((
+        SELECT ARRAY[s.last_message_id, s.awaited_message_id]
+        FROM {{p}}outbox_schedule s
+        WHERE s.name = p_name)::uuid[])
+$$;
+
+-- A schedule's last success, and its latest occurrence that has failed since then.
+-- No locks. Index: outbox_lane_due and outbox_lane_dead, for the lanes of an undelivered occurrence's tenant.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_outcome(p_name text, OUT succeeded_at timestamptz,
+    OUT failed_message_id uuid, OUT awaited_message_id uuid)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET jit = off AS $$
+    WITH occurrence AS MATERIALIZED (SELECT * FROM {{p}}outbox_occurrences(p_name))
+    SELECT n.at,
+        (
+            SELECT o.message_id
+            FROM occurrence o
+            JOIN {{p}}outbox_destination t ON (o.destinations >> t.destination) & 1 = 1
+            WHERE o.succeeded_at IS NULL
+                AND EXISTS (
+                    SELECT
+                    FROM {{p}}outbox_lane l
+                    WHERE (l.destination, l.tenant_id, l.aggregate_id) = (t.destination, o.tenant_id, o.aggregate_id)
+                        AND (l.state = 'X' OR l.state <> 'X') -- lets the planner use both indexes
+                        AND l.failed_at > coalesce(n.at, '-infinity')
+                    OFFSET 0)
+            ORDER BY o.message_id DESC
+            LIMIT 1),
+        s.awaited_message_id
+    FROM {{p}}outbox_schedule s,
+        LATERAL (SELECT greatest(s.succeeded_at, (SELECT max(o.succeeded_at) FROM occurrence o))) n (at)
+    WHERE s.name = p_name
+$$;
+
 -- Creates the schedule, or puts the caller's definition in force once no live build has the stored one. The new one
--- counts from its first declaration, or from an occurrence that the old one has missed. Only then it locks the row.
+-- counts from its first declaration, or from an occurrence that the old one has missed. It also stores a new
+-- success. Only for these it locks the row.
 CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_read(p_name text, p_cron text, p_time_zone text, p_id_seed uuid,
     OUT is_in_force boolean, OUT now_us bigint, OUT done_us bigint, OUT next_us bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
@@ -66,6 +116,10 @@ BEGIN
     INSERT INTO {{p}}outbox_schedule (name, cron, time_zone, id_seed, done_until)
     VALUES (p_name, p_cron, p_time_zone, p_id_seed, clock_timestamp())
     ON CONFLICT DO NOTHING;
+    UPDATE {{p}}outbox_schedule s
+    SET succeeded_at = n.at
+    FROM (SELECT max(o.succeeded_at) FROM {{p}}outbox_occurrences(p_name) o) n (at)
+    WHERE s.name = p_name AND n.at > coalesce(s.succeeded_at, '-infinity');
     WITH live AS (
         SELECT d.cron, d.time_zone, min(d.since) AS since
         FROM {{p}}outbox_declared_schedule d

@@ -25,7 +25,7 @@ static void print_counts(trilha_cli_operation *o) {
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
   const bool by_id = args->operand_count > 0;
   if (by_id == (trilha_cli_text(args, "colony").size > 0) ||
-      (by_id && (trilha_cli_has(args, "error") || trilha_cli_has(args, "cause"))))
+      (by_id && (trilha_cli_has(args, "error") || trilha_cli_has(args, "cause") || trilha_cli_has(args, "status"))))
     return trilha_cli_usage(cli, SAY_SELECT);
   for (size_t i = 0; i < args->operand_count; i++) {
     int64_t id = 0;
@@ -42,6 +42,7 @@ static const trilha_cli_option options[] = {
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"all open dead letters of this colony", "todas as dead letters abertas desta colônia"}},
     {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"with --colony: only those of this cause, as `trilha dlq list --by-cause` lists it", "com --colony: só as desta causa, como `trilha dlq list --by-cause` a lista"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --colony: only those with this error text", "com --colony: só as que têm este texto de erro"}},
+    {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS", {"with --colony: only those that are pending, or failed_permanent", "com --colony: só as pendentes, ou as com falha-definitiva"}},
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required to dismiss)", "o motivo, para a trilha de auditoria (obrigatório para dispensar)"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"with --colony: dismiss them; without it, only count", "com --colony: dispensá-las; sem esta opção, só contar"}},
     TRILHA_CLI_OPTIONS_END};

@@ -201,7 +201,9 @@ static int show_with_dismissal(trilha_cli *cli, trilha *handle, const trilha_dea
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_letter_with_dismissal, handle, letter, &error);
   } else {
-    show_letter(cli, letter);
+    trilha_dead_letter shown[2] = {*letter};
+    (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, mark_dismissed, shown, &error);
+    show_letter(cli, shown);
     (void)!trilha_dead_letter_causes(handle, &letter->id, 1, put_cause, cli, &error);
     (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, put_dismissal, cli, &error);
   }

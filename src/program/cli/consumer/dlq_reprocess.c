@@ -126,11 +126,9 @@ static trilha_cli_words why(const char *reason) {
   static const struct {
     const char *reason;
     trilha_cli_words words;
-  } known[] = {{"no live listener", {SAY_WHY_NO_LISTENER}},
-               {"colony paused", {SAY_WHY_PAUSED}},
-               {"nothing pending", {SAY_WHY_NOTHING}},
-               {"not finished in time", {SAY_WHY_IN_TIME}},
-               {"stopped", {SAY_WHY_STOPPED}}};
+  } known[] = {{"no live listener", {SAY_WHY_NO_LISTENER}},       {"colony paused", {SAY_WHY_PAUSED}},
+               {"no handler for the type", {SAY_WHY_NO_HANDLER}}, {"nothing pending", {SAY_WHY_NOTHING}},
+               {"not finished in time", {SAY_WHY_IN_TIME}},       {"stopped", {SAY_WHY_STOPPED}}};
   for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
     if (strcmp(known[i].reason, reason) == 0) return known[i].words;
   return (trilha_cli_words){reason, reason};

@@ -11,6 +11,8 @@
 #define SAY_RESUMED ": resumed\n", ": retomada\n"
 #define SAY_ALREADY_PAUSED ": already paused\n", ": já estava pausada\n"
 #define SAY_NOT_PAUSED ": was not paused\n", ": não estava pausada\n"
+#define SAY_RETIRED "retired cursors: %lld. Each that a process still declares starts again, and gets the events since it stopped\n", \
+                    "cursores aposentados: %lld. Cada um que um processo ainda declare volta a executar, e recebe os eventos desde que parou\n"
 #define SAY_MOVE_COUNTS "; events skipped: %lld, delivered again: %lld\n", "; eventos pulados: %lld, entregues de novo: %lld\n"
 /* clang-format on */
 
@@ -19,6 +21,7 @@ static void print_pause(trilha_cli_operation *o) {
   const trilha_cli_words text = texts[trilha_cli_result(o, "paused")][trilha_cli_result(o, "changed")];
   trilha_cli_put_safe(&o->cli->out, o->call.in.colonia);
   trilha_cli_puts(&o->cli->out, trilha_cli_choose(o->cli, text));
+  if (trilha_cli_result(o, "retired") > 0) trilha_cli_tell(o->cli, SAY_RETIRED, trilha_cli_result(o, "retired"));
 }
 
 static int run_pause(trilha_cli *cli, const trilha_cli_args *args) {

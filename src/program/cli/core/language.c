@@ -140,6 +140,7 @@ static const char *const HEADINGS[][3] = {
     {"STORE", "BANCO"},
     {"STORED", "GRAVADO"},
     {"SUBJECT", "TITULAR"},
+    {"SUCCEEDED_AT", "SUCESSO_EM"},
     {"TENANT_ID", "ID_TENANT"},
     {"TIMEOUT_MS", "LIMITE_MS"},
     {"TIMESTAMP", "HORÁRIO"},
@@ -257,11 +258,13 @@ void trilha_cli_resolve_words(const trilha_cli *cli, trilha_cli_args *args) {
     trilha_word_kind kind;
   } options[] = {{"outbox", "status", TRILHA_WORD_MESSAGE_STATE},
                  {"outbox", "says", TRILHA_WORD_FACT},
-                 {"dlq", "status", TRILHA_WORD_DEAD_LETTER_STATE}};
-  for (size_t i = 0; cli->verb->noun != NULL && i < args->given_count; i++) {
+                 {"dlq", "status", TRILHA_WORD_DEAD_LETTER_STATE},
+                 {"retry", "status", TRILHA_WORD_DEAD_LETTER_STATE}};
+  const char *noun = cli->verb->noun != NULL ? cli->verb->noun : cli->verb->name;
+  for (size_t i = 0; i < args->given_count; i++) {
     trilha_cli_given *given = &args->given[i];
     for (size_t k = 0; k < sizeof options / sizeof options[0]; k++)
-      if (strcmp(cli->verb->noun, options[k].noun) == 0 && strcmp(given->option->name, options[k].option) == 0)
+      if (strcmp(noun, options[k].noun) == 0 && strcmp(given->option->name, options[k].option) == 0)
         given->value = trilha_word_value(options[k].kind, trilha_text_of(given->value)).data;
   }
 }

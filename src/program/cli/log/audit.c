@@ -52,8 +52,8 @@ static int list_actions(trilha_cli *cli) {
 }
 
 static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const filters[] = {"action",   "entity",       "entity-id", "from", "to",
-                                        "outboxes", "newest-first", "limit",     "after"};
+  static const char *const filters[] = {"action",   "entity",       "entity-id", "from",  "to",
+                                        "outboxes", "newest-first", "limit",     "after", "by"};
   for (size_t i = 0; trilha_cli_has(args, "actions") && i < sizeof filters / sizeof filters[0]; i++)
     if (trilha_cli_has(args, filters[i])) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "actions", filters[i]);
   if (trilha_cli_has(args, "actions")) return list_actions(cli);
@@ -67,7 +67,7 @@ static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *arg
                                 .to = trilha_cli_text(args, "to"),
                                 .after_id = trilha_cli_number(args, "after", 0),
                                 .limite = trilha_cli_number(args, "limit", 0)};
-  if (trilha_cli_has(args, "outboxes") || trilha_cli_has_only_outboxes(cli, args))
+  if (trilha_cli_has(args, "outboxes") || trilha_cli_has(args, "by") || trilha_cli_has_only_outboxes(cli, args))
     return trilha_cli_list_outbox_audit(cli, args, &filter, false);
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
@@ -132,6 +132,7 @@ static const trilha_cli_option audit_options[] = {
      "TIME",
      {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
     {"actions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list the names of the actions in the log's trail instead", "listar os nomes das ações da trilha do log, em vez das entradas"}},
+    {"by", 0, TRILHA_CLI_TEXT, false, 0, "USER", {"only what this user did to outboxes", "só o que este usuário fez em outboxes"}},
     {"outboxes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only what operators did to outboxes", "só o que operadores fizeram em outboxes"}},
     NEWEST_FIRST,
     {"limit",

@@ -22,6 +22,7 @@ typedef struct entry {
 typedef struct listing {
   trilha_cli *cli;
   const trilha_audit_filter *filter;
+  trilha_text user;
   trilha_config *config;
   trilha_declaration declaration;
   int64_t from_us, to_us;
@@ -64,7 +65,7 @@ static trilha_status keep(void *user, const trilha_outbox_trail_entry *e) {
   const trilha_text id = e->message_id.data != NULL ? e->message_id : e->subject;
   (void)trilha_timestamp_parse(e->at, &kept.at_us);
   l->source_ended |= kept.at_us < l->from_us || l->of_source > l->limit;
-  if (l->source_ended || kept.at_us > l->to_us || !fits(l->filter->action, e->action) ||
+  if (l->source_ended || kept.at_us > l->to_us || !fits(l->filter->action, e->action) || !fits(l->user, e->user) ||
       !fits(l->filter->entity, entity) || !fits(l->filter->entity_id, id))
     return TRILHA_OK;
   TRILHA_BUFFER_SCOPED json = {0};
@@ -146,8 +147,12 @@ static bool read_time(trilha_text text, int64_t *us, trilha_error *error) {
 
 int trilha_cli_list_outbox_audit(trilha_cli *cli, const trilha_cli_args *args, const trilha_audit_filter *filter,
                                  bool appendix) {
-  __attribute__((cleanup(listing_done)))
-  listing l = {.cli = cli, .filter = filter, .to_us = INT64_MAX, .limit = LIMIT_DEFAULT, .appendix = appendix};
+  __attribute__((cleanup(listing_done))) listing l = {.cli = cli,
+                                                      .filter = filter,
+                                                      .user = trilha_cli_text(args, "by"),
+                                                      .to_us = INT64_MAX,
+                                                      .limit = LIMIT_DEFAULT,
+                                                      .appendix = appendix};
   trilha_error error = {0};
   if (filter->limite > 0) l.limit = filter->limite < LIMIT_MAX ? (size_t)filter->limite : LIMIT_MAX;
   if (!read_time(filter->from, &l.from_us, &error) || !read_time(filter->to, &l.to_us, &error))

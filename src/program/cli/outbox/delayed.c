@@ -18,8 +18,8 @@
 #define SAY_NO_SCHEDULE "No schedule is declared.", "Nenhum agendamento está declarado."
 #define SAY_MISSED    "overdue: the next time passed over a minute ago. Start the application that declares the schedule, or find schedule.failed in its log", \
                       "atrasado: o próximo horário passou há mais de um minuto. Inicie a aplicação que declara o agendamento ou procure schedule.failed no log dela"
-#define SAY_BEHIND    "waiting: the last occurrence waits for an earlier one that runs or retries; `trilha outbox lanes` lists that one", \
-                      "em espera: a última ocorrência espera por uma anterior que executa ou se repete; `trilha outbox lanes` a lista"
+#define SAY_STUCK     "%s: `trilha outbox show %s` shows the occurrence that has not finished", \
+                      "%s: `trilha outbox show %s` mostra a ocorrência que não terminou"
 #define SAY_NEXT      "there may be more: add --after %s", "pode haver mais: acrescente --after %s"
 #define SAY_CANCELLED ": cancelled; it will never be sent\n", ": cancelada; nunca será enviada\n"
 /* clang-format on */
@@ -103,7 +103,8 @@ static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_
 
 typedef struct schedules {
   trilha_cli_rows rows;
-  bool overdue, waiting;
+  bool overdue;
+  trilha_buffer stuck; /* names and message ids, each terminated */
 } schedules;
 
 static trilha_status put_schedule(void *user, const trilha_outbox_schedule *schedule) {
@@ -113,32 +114,41 @@ static trilha_status put_schedule(void *user, const trilha_outbox_schedule *sche
                                schedule->cron,
                                schedule->time_zone,
                                schedule->last_at,
+                               schedule->succeeded_at,
                                schedule->next_at};
   s->rows.count++;
   s->overdue |= schedule->overdue;
-  s->waiting |= schedule->waiting && !schedule->overdue;
   if (s->rows.cli->json) {
     TRILHA_CLI_PUT_RECORD(s->rows.cli, trilha_view_schedule, schedule);
     return TRILHA_OK;
   }
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(&s->rows.table, texts[i]);
-  return TRILHA_OK;
+  if (schedule->stuck_message_id.data == NULL) return TRILHA_OK;
+  trilha_buffer_append(&s->stuck, schedule->name.data, schedule->name.size + 1);
+  trilha_buffer_append(&s->stuck, schedule->stuck_message_id.data, schedule->stuck_message_id.size + 1);
+  return s->stuck.failed;
 }
 
 /* Without --schedules they follow the messages, and only if there are any. */
 static trilha_status list_schedules(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                     trilha_error *error) {
-  static const char *const headings[] = {"STATE", "SCHEDULE", "CRON", "TIME_ZONE", "LAST_AT", "NEXT_AT"};
+  static const char *const headings[] = {"STATE",   "SCHEDULE",     "CRON",   "TIME_ZONE",
+                                         "LAST_AT", "SUCCEEDED_AT", "NEXT_AT"};
   const bool alone = trilha_cli_has(args, "schedules");
   schedules s = {0};
   trilha_cli_rows_begin(&s.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  s.rows.table.firm[4] = s.rows.table.firm[5] = true;
+  s.rows.table.firm[4] = s.rows.table.firm[5] = s.rows.table.firm[6] = true;
   const trilha_status status = trilha_outbox_schedules(outbox, put_schedule, &s, error);
   if (!alone && s.rows.count > 0) trilha_cli_puts(&cli->out, "\n");
   trilha_cli_rows_end(&s.rows, alone || s.rows.count > 0 ? status : TRILHA_NOT_FOUND,
                       (trilha_cli_words){SAY_NO_SCHEDULE});
   if (s.overdue && !cli->json) trilha_cli_hint(cli, SAY_MISSED);
-  if (s.waiting && !cli->json) trilha_cli_hint(cli, SAY_BEHIND);
+  for (size_t at = 0; status == TRILHA_OK && at < s.stuck.size;) {
+    const char *name = s.stuck.data + at, *id = name + strlen(name) + 1;
+    trilha_cli_hint(cli, SAY_STUCK, name, id);
+    at += strlen(name) + strlen(id) + 2;
+  }
+  trilha_buffer_done(&s.stuck);
   return status;
 }
 

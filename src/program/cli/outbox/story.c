@@ -78,8 +78,9 @@ static int report(const trilha_cli_targets *t, const trilha_story *story) {
   trilha_cli_flush(&cli->out);
   if (story->gaps != NULL && story->gaps->kind == TRILHA_GAP_UNSEARCHED) return TRILHA_EXIT_UNAVAILABLE;
   if (story->count > 0) return TRILHA_EXIT_OK;
-  trilha_cli_say(cli, "found no message or event with this id or aggregate key",
-                 "nenhuma mensagem ou evento encontrado com este id ou esta chave de agregado");
+  trilha_cli_say(
+      cli, "found no message or event with this id or aggregate key; keys are case-sensitive",
+      "nenhuma mensagem ou evento encontrado com este id ou esta chave de agregado; as chaves distinguem maiúsculas");
   return TRILHA_EXIT_FAILED;
 }
 

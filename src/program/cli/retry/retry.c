@@ -88,6 +88,14 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
                   failed = trilha_cli_result(o, "failed");
   if (o->call.in.dry_run && !cli->dry_run && selected > 0)
     trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
+  const long long unhandled = trilha_cli_result(o, "unhandled");
+  if (unhandled > 0)
+    trilha_cli_say(cli,
+                   "left alone, because no running consumer of %s handles their type: %lld. Start one that does, or "
+                   "use `trilha dlq dismiss`",
+                   "não repetidas, pois nenhum consumidor de %s em execução trata o tipo delas: %lld. Inicie um que o "
+                   "trate ou use `trilha dlq dismiss`",
+                   colony, unhandled);
   if (trilha_cli_result(o, "more"))
     trilha_cli_hint(cli, "there are more; run the command again, with --all for all of them",
                     "há mais; execute o comando de novo, com --all para todas");
@@ -100,7 +108,7 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
   if (failed > 0)
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
-  if (succeeded + failed == selected) return TRILHA_EXIT_FAILED;
+  if (succeeded + failed + unhandled == selected && !trilha_json_is(reason, "colony paused")) return TRILHA_EXIT_FAILED;
   if (trilha_json_is(reason, "colony paused"))
     trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
                    "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
@@ -265,7 +273,8 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
 
 static int check_options(trilha_cli *cli, const trilha_cli_args *args, const char *id, bool of_kafka) {
   static const char *const exclusive[][2] = {{"colony", "destination"}, {"colony", "source"}, {"colony", "schema"},
-                                             {"source", "schema"},      {"source", "store"},  {"error", "destination"}};
+                                             {"source", "schema"},      {"source", "store"},  {"error", "destination"},
+                                             {"status", "destination"}};
   static const char *const not_for_kafka[] = {"destination", "source", "schema", "error"};
   for (size_t i = 0; i < sizeof exclusive / sizeof exclusive[0]; i++)
     if (trilha_cli_has(args, exclusive[i][0]) && trilha_cli_has(args, exclusive[i][1]))
@@ -273,6 +282,7 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
   for (size_t i = 0; of_kafka && i < sizeof not_for_kafka / sizeof not_for_kafka[0]; i++)
     if (trilha_cli_has(args, not_for_kafka[i])) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, not_for_kafka[i]);
   if (id != NULL && trilha_cli_has(args, "cause")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "cause");
+  if (id != NULL && trilha_cli_has(args, "status")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "status");
   if (id != NULL && trilha_cli_has(args, "error")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "error");
   if (trilha_cli_has(args, "tenant") && (id != NULL || trilha_cli_has(args, "colony")))
     return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "tenant");
@@ -317,6 +327,7 @@ static const trilha_cli_option retry_options[] = {
     {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of a destination's messages, only this tenant's", "das mensagens de um destino, só as deste tenant"}},
     {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"of a destination's messages, those from before this time", "das mensagens de um destino, as anteriores a este horário"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
+    {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS", {"of a colony's dead letters, only those that are pending, or failed_permanent", "das dead letters de uma colônia, só as pendentes, ou as com falha-definitiva"}},
     {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
     WHOLE_GROUP,
     ALLOW_OLD,
