@@ -212,6 +212,7 @@ typedef struct trilha_lane_outcome {
   /* The message that failed, else the last one delivered; NULL: none. Nothing is settled if the outbox lacks it. */
   const trilha_outbox_row *last;
   bool settled;              /* out: false: the lease is somebody else's, and nothing was changed */
+  bool parked;               /* out: the lane is gone. False may also mean that the store cannot tell */
   const trilha_cause *cause; /* NULL: unknown */
   bool needs_same_server;    /* it confirms effects that a failover since the lease's claim may have undone */
   bool met_other_server;     /* out: some outcome of the call needed another server, and none was settled */

@@ -13,7 +13,8 @@ enum {
   RECHECK_INTERVALS = 15,
   SLOW_REST_FACTOR = 200, /* a slow question is not asked for this multiple of its duration */
   GROWTH_SHARE = 4,       /* each pause is longer by this part */
-  JITTER_STEPS = 32
+  JITTER_STEPS = 32,
+  SHARED_POLL_MS = 100 /* how long a notified question about delayed messages waits for another's poll */
 };
 
 static int64_t now_of(const trilha_watch *w) {
@@ -33,11 +34,15 @@ static void fire(trilha_watch *w) {
   if (w->wake != NULL) w->wake(w->user);
 }
 
+static int64_t next_multiple(int64_t now_ns, int64_t ms) {
+  return (now_ns / (ms * NS_PER_MS) + 1) * ms * NS_PER_MS;
+}
+
 /* At its full interval a watch is due at multiples of it, so that idle watches share their polls. */
 static void schedule(trilha_watch *w, int64_t now_ns, int64_t pause_ms) {
-  const int64_t pause_ns = (pause_ms < 1 ? 1 : pause_ms) * NS_PER_MS;
+  const int64_t ms = pause_ms < 1 ? 1 : pause_ms;
   w->pause_ms = pause_ms;
-  w->ask_ns = pause_ms == w->interval_ms ? (now_ns / pause_ns + 1) * pause_ns : now_ns + pause_ns;
+  w->ask_ns = pause_ms == w->interval_ms ? next_multiple(now_ns, ms) : now_ns + ms * NS_PER_MS;
 }
 
 static void poll_by(trilha_watcher *watcher, int64_t ns) {
@@ -50,19 +55,27 @@ static bool can_ask(const trilha_watch *w, int64_t now_ns) {
   return w->watcher->can_ask && now_ns >= w->unasked_until_ns;
 }
 
-/* Asking for a single watch would cost as much as its owner's read. And only its owner can find out whether a delayed
- * message falls due sooner than planned. */
+/* Few notifications are about a delayed message, so that question only joins the next poll. */
+static bool is_urgent(const trilha_watch *w) {
+  return w->notified && w->kind != TRILHA_QUESTION_DELAYED;
+}
+
+/* Asking for a single watch would cost as much as its owner's read. */
 static void pass_on_notifications(trilha_watcher *watcher, int64_t now_ns) {
   trilha_watch *last = NULL;
   size_t count = 0;
   for (trilha_watch *w = watcher->first; w != NULL; w = w->next) {
     if (!w->notified || !is_armed(w)) continue;
-    if (!can_ask(w, now_ns) || w->kind == TRILHA_QUESTION_DELAYED) {
+    if (!can_ask(w, now_ns)) {
       fire(w);
-      continue;
+    } else if (is_urgent(w)) {
+      last = w;
+      count++;
+    } else {
+      const int64_t shared_ns = next_multiple(now_ns, SHARED_POLL_MS);
+      if (shared_ns < w->ask_ns) w->ask_ns = shared_ns;
+      poll_by(watcher, w->ask_ns);
     }
-    last = w;
-    count++;
   }
   if (count == 1) fire(last);
   if (count > 1) poll_by(watcher, now_ns);
@@ -221,9 +234,13 @@ static bool add_questions(batch *b, const trilha_watch *w) {
 static void collect(trilha_watcher *watcher, batch *b) {
   const int64_t now_ns = watcher->clock_ns();
   size_t most = 0;
-  for (const trilha_watch *w = watcher->first; w != NULL; w = w->next)
-    if (is_to_ask(w, now_ns)) most += questions_of(w);
-  if (most == 0) return;
+  bool any_due = false;
+  for (const trilha_watch *w = watcher->first; w != NULL; w = w->next) {
+    if (!is_to_ask(w, now_ns)) continue;
+    most += questions_of(w);
+    any_due |= is_urgent(w) || now_ns >= w->ask_ns;
+  }
+  if (!any_due) return;
   b->questions = trilha_arena_array(&b->arena, most, sizeof *b->questions);
   for (trilha_watch *w = watcher->first; w != NULL; w = w->next) {
     if (!is_to_ask(w, now_ns)) continue;
@@ -265,7 +282,7 @@ trilha_deadline trilha_watcher_poll(trilha_watcher *watcher, trilha_watcher_ask 
   int64_t next_ns = INT64_MAX;
   for (trilha_watch *w = watcher->first; w != NULL; w = w->next) {
     if (b.count > 0) apply_answers(w, &b, answered, now_ns);
-    const int64_t ask_ns = w->notified ? now_ns : w->ask_ns;
+    const int64_t ask_ns = is_urgent(w) ? now_ns : w->ask_ns;
     if (is_armed(w) && ask_ns < next_ns) next_ns = ask_ns;
   }
   watcher->planned_ns = next_ns;

@@ -111,6 +111,24 @@ static void a_notification_for_a_single_watch_needs_no_question(void **state) {
   assert_int_equal(fired(), 1U << 19);
 }
 
+static void a_notified_question_about_delayed_messages_joins_the_next_poll(void **state) {
+  w.watches[18].kind = TRILHA_QUESTION_DELAYED;
+  w.watches[18].interval_ms = 60000;
+  trilha_watch_arm(&w.watches[18], 18, 60000);
+  for (int i = 10; i < 18; i++) trilha_watch_disarm(&w.watches[i]);
+  trilha_watcher_notify(&w.watcher, "billing");
+  pass(1000);
+  assert_int_equal(w.polls, 10);
+  assert_int_equal(w.asked[18], 1);
+  assert_int_equal(fired(), 0);
+  for (int i = 0; i < WATCHES; i++)
+    if (i != 18) trilha_watch_disarm(&w.watches[i]);
+  w.with_news = 18;
+  trilha_watcher_notify(&w.watcher, "billing");
+  pass(INTERVAL_MS);
+  assert_int_equal(fired(), 1U << 18);
+}
+
 static void a_notification_during_the_owners_read_is_kept_and_one_before_it_is_not(void **state) {
   trilha_watch_disarm(&w.watches[3]);
   trilha_watch_disarm(&w.watches[4]);
@@ -212,6 +230,7 @@ int main(void) {
       CASE(idle_watches_share_one_poll_and_news_fires_only_its_watch),
       CASE(a_notification_asks_at_once_and_only_about_its_outbox),
       CASE(a_notification_for_a_single_watch_needs_no_question),
+      CASE(a_notified_question_about_delayed_messages_joins_the_next_poll),
       CASE(a_notification_during_the_owners_read_is_kept_and_one_before_it_is_not),
       CASE(a_notification_during_a_poll_causes_another),
       CASE(a_late_answer_leaves_alone_a_watch_that_was_armed_again_or_ended),

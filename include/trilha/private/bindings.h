@@ -61,9 +61,9 @@ TRILHA_API void trilha_async_wake_relay(trilha_async *async, int64_t id);
 /** Lets a PostgreSQL transaction lease a new message's lane for a relay of trilha_async_start_relay(), which then
  * delivers the message without a claim.
  *
- * Call it just before sending the enqueue together with COMMIT. Returns the lease's duration in milliseconds, and
- * writes its owner, for which 64 bytes are enough. Pass both to the SQL function outbox_save(),
- * and always call trilha_async_end_reservation() afterwards.
+ * Call it just before sending the enqueue. Returns the lease's duration in milliseconds, which is the same for all of
+ * a message's reservations, and writes its owner, for which 64 bytes are enough. Pass both to the SQL function
+ * outbox_save(), and always call trilha_async_end_reservation() afterwards.
  *
  * Returns 0 if the relay is busy or has no handler for the destination, or if an argument is unknown or NULL. It is
  * only an optimisation, and never waits for the database. */

@@ -1111,17 +1111,50 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_find_delivery 8c21d601424c1f0e14eedba0dfbf0e7a0d82011ad40d627fbede0bd5a7cf449e
+-- source: outbox/outbox_enqueue ca83f29b2996be1e56afead8a5e9e234679f8c116d36ac07168cd561162212e3
+
+-- Enqueues a message with outbox_save. Refuses the id of a delayed message.
+-- A caller that gives an id can ask for leases in the local setting trilha.lease (docs/adr/0144), whose lines are that
+-- id, the owner, the milliseconds and the destinations. The answer of outbox_save then replaces them, so that a
+-- rollback to a savepoint undoes it with the message. This needs no further privilege, and older outboxes ignore it.
+CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue(tenant_id text, aggregate_type text, aggregate_key text,
+    message_type text, version text, payload text, origin text, correlation_id uuid, message_id uuid DEFAULT NULL,
+    company_id text DEFAULT NULL, causation_id uuid DEFAULT NULL, traceparent text DEFAULT NULL,
+    occurred_at timestamptz DEFAULT NULL) RETURNS {{p}}outbox_enqueued
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    asked text[];
+BEGIN
+    IF message_id IS NULL THEN
+        message_id := {{p}}outbox_message_id();
+    ELSE
+        PERFORM {{p}}outbox_delayed_check_id(message_id);
+        asked := string_to_array(current_setting('trilha.lease', true), chr(10));
+        IF asked[1] = message_id::text THEN
+            RETURN (message_id, split_part(set_config('trilha.lease', {{p}}outbox_save(tenant_id, aggregate_type,
+                aggregate_key, message_type, version, payload, origin, correlation_id, message_id, company_id,
+                causation_id, traceparent, occurred_at, asked[4:], -1, asked[2], asked[3]::bigint), true), chr(10),
+                1)::bigint)::{{p}}outbox_enqueued;
+        END IF;
+    END IF;
+    RETURN (message_id, {{p}}outbox_save(tenant_id, aggregate_type, aggregate_key, message_type, version, payload,
+        origin, correlation_id, message_id, company_id, causation_id, traceparent, occurred_at, NULL, NULL, NULL,
+        NULL)::bigint)::{{p}}outbox_enqueued;
+END
+$$;
+
+-- source: outbox/outbox_find_delivery 4a610201d49fd811b73687a4d2300600439d59f5bf4a8c328c6d9c68eb7b3bbb
 
 -- What this server has of a delivery that another run of it began. is_lost: the message or its lane's lease is missing.
 -- previous: the last message before it that the lane has not settled. Nothing is lost if p_outbox is another outbox.
+-- A message that its producer has passed to the relay has 0 there, which may be any outbox.
 -- No locks. Index: outbox_message_message_id_key, outbox_lane_leased, outbox_message_pkey.
 CREATE OR REPLACE FUNCTION {{p}}outbox_find_delivery(p_outbox bigint, p_destination text, p_message uuid,
     OUT is_lost boolean, OUT previous uuid)
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     is_lost := false;
-    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE s.outbox_id = p_outbox) THEN RETURN; END IF;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE p_outbox IN (s.outbox_id, 0)) THEN RETURN; END IF;
     SELECT (
         SELECT e.message_id
         FROM {{p}}outbox_message e
@@ -2102,6 +2135,142 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_save 14c922e024539ed408374c9dbd3a44a1aea6b4f10ee4ddfd36cf45468c916d16
+
+-- Enqueues a message under an id that its caller has just made.
+-- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
+-- commits. No text here may hold a backslash, and the caller's collation must not decide a comparison. PL/pgSQL
+-- prepares each expression once per transaction, so keep the common path short.
+-- A transaction that writes to several aggregates takes them in the order of (tenant, type, key), or repeats on 40P01.
+--
+-- p_destinations are those that the caller expects: one that never had a route for the type is refused. Bit N of
+-- p_leases asks to lease the lane of destination N + 1 of that list for p_owner, a relay in the caller's process.
+-- With p_leases -1 it asks for all of them, and expects none.
+-- Returns the sequence, and after it a line for each destination: the report of its lease, or its outbox_route_state.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save(p_tenant text, p_type text, p_key text, p_name text, p_version text,
+    p_payload text, p_origin text, p_correlation uuid, p_message uuid, p_company text, p_causation uuid, p_trace text,
+    p_occurred timestamptz, p_destinations text[], p_leases bigint, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    targets bigint;
+    aggregate bigint;
+    sequence bigint;
+    at timestamptz;
+    wakes bigint;
+    range_start text;
+    minimum bigint;
+    highest_purged bigint;
+    wants_keys boolean;
+    has_keys boolean;
+    wanted text;
+    number smallint;
+    is_plain boolean;
+    answer text;
+BEGIN
+    BEGIN
+        IF {{p}}outbox_is_usual(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin, p_correlation)
+            IS NOT TRUE THEN
+            RAISE data_exception;
+        ELSIF p_company IS NOT NULL OR p_trace IS NOT NULL OR p_occurred IS NOT NULL THEN
+            IF NOT {{p}}outbox_is_usual(p_company, p_trace, p_occurred) THEN RAISE data_exception; END IF;
+        END IF;
+    EXCEPTION WHEN data_exception OR statement_too_complex THEN
+        PERFORM {{p}}outbox_message_check(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin,
+            p_correlation, p_company, p_trace, p_occurred);
+    END;
+    -- All columns in the table's order: the scan then needs no projection.
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys
+    INTO range_start, targets, minimum, wants_keys
+    FROM {{p}}outbox_routing r
+    WHERE r.lowest <= p_name COLLATE "C"
+    ORDER BY r.lowest DESC
+    LIMIT 1;
+    IF targets IS NULL THEN -- it has no route, or another dispatcher has its path
+        IF p_leases = -1 THEN p_destinations := NULL; END IF;
+        PERFORM {{p}}outbox_route_state(p_name, d.name) FROM unnest(p_destinations) d (name);
+        targets := {{p}}outbox_route_search(p_name COLLATE "C");
+        p_leases := NULL;
+    END IF;
+    minimum := {{p}}outbox_minimum_sequence(minimum, '{{p}}outbox_restore_step'::regclass);
+
+    -- A purge may have deleted an earlier row of this aggregate, also while this statement waited.
+    INSERT INTO {{p}}outbox_aggregate AS k
+        (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
+    VALUES (p_tenant, p_type, p_key, greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1),
+        clock_timestamp(), targets, targets)
+    ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
+    SET last_sequence = greatest(k.last_sequence + 1, minimum),
+        last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
+        awake = k.awake | targets
+    WHERE NOT k.deferred
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+        -- only for a row that was inserted
+        CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
+    INTO aggregate, sequence, at, wakes, has_keys, highest_purged;
+    IF highest_purged >= sequence THEN
+        sequence := highest_purged + 1;
+        UPDATE {{p}}outbox_aggregate k
+        SET last_sequence = sequence
+        WHERE k.aggregate_id = aggregate;
+    END IF;
+    IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed')
+        IS NOT FALSE THEN -- NULL: deferred
+        SELECT x.aggregate, x.sequence, x.at, x.woken
+        INTO aggregate, sequence, at, wakes
+        FROM {{p}}outbox_enqueue_special(p_tenant, p_type, p_key, targets, wants_keys, aggregate, sequence, at, wakes,
+            has_keys) x;
+    END IF;
+
+    answer := sequence;
+    IF p_destinations IS NOT NULL THEN
+        FOREACH wanted IN ARRAY p_destinations LOOP
+            SELECT d.destination, d.name INTO number, range_start FROM {{p}}outbox_destination d WHERE d.name = wanted;
+            is_plain := CASE
+                WHEN p_leases & (wakes >> number) & 1 = 1
+                    THEN {{p}}outbox_may_lease(number, wanted, p_tenant, p_owner, at)
+            END;
+            IF is_plain IS NULL THEN
+                answer := answer || chr(10) || CASE
+                    WHEN (targets >> number) & 1 = 1 OR p_leases = -1 THEN 'Installed'
+                    ELSE {{p}}outbox_route_state(p_name, wanted)
+                END;
+            ELSE
+                -- The lease counts from the message's creation, so that outbox_saved_lease finds it by the message.
+                INSERT INTO {{p}}outbox_lane AS l (destination, tenant_id, due_at, aggregate_id, aggregate_type,
+                    aggregate_key, head_sequence, state, lease_owner, lease_token)
+                VALUES (number, p_tenant, at + p_lease_ms * interval '1 ms', aggregate, p_type, p_key, sequence, 'L',
+                    p_owner, nextval('{{p}}outbox_lease_token'))
+                RETURNING format('%s%s{"aggregate_id":%s,"sequence":%s,"token":%s,"place":"%s","until":%s,"server":%s,'
+                    '"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence, l.lease_token, l.ctid,
+                    extract(epoch FROM l.due_at) * 1000000, extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+                    is_plain::text)
+                INTO answer;
+                wakes := wakes # (1::bigint << number);
+            END IF;
+            p_leases := p_leases >> 1;
+        END LOOP;
+    END IF;
+    -- only the first destination, as in every outbox that has one: no need to read outbox_destination
+    IF wakes = 1 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        VALUES (0, p_tenant, at, aggregate, p_type, p_key, sequence);
+    ELSIF wakes <> 0 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        SELECT d.destination, p_tenant, at, aggregate, p_type, p_key, sequence
+        FROM {{p}}outbox_destination d
+        WHERE (wakes >> d.destination) & 1 = 1;
+    END IF;
+    INSERT INTO {{p}}outbox_message (aggregate_id, aggregate_sequence, destinations, created_at, message_id, tenant_id,
+        company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id, causation_id,
+        traceparent, occurred_at, payload)
+    VALUES (aggregate, sequence, targets, at, p_message, p_tenant, p_company, p_type, p_key, p_name, p_version,
+        p_origin, p_correlation, p_causation, p_trace, coalesce(p_occurred, at), p_payload);
+    RETURN answer;
+END
+$$;
+
 -- source: outbox/outbox_schedule_read 8f9ff426a66e2186ef087481e5026191313d0c8e1436e8e117b2d4b684673a21
 
 -- Creates the schedule, or puts the caller's definition in force once no live build has the stored one. The new one
@@ -2151,10 +2320,11 @@ EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_
 END
 $$;
 
--- source: outbox/outbox_settle_lanes c2b5205c746ee1c75d4fbd16c4acf64199a287c455259dfcf208776eddb0ff6d
+-- source: outbox/outbox_settle_lanes c099309f7ecdbd7601db116643030ef8e88d3c08a136a3d42fcffe4a4df382fc
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
+-- If every lane that it has settled is parked, one further row follows, with NULL.
 --
 -- p_nexts is the first sequence that was not delivered. p_outcomes says how the lease ends:
 --   released  Messages may be left. The lane is due after its delay.
@@ -2315,7 +2485,8 @@ BEGIN
             RAISE EXCEPTION 'an aggregate moved while it was locked' USING ERRCODE = 'serialization_failure';
         END IF;
         IF asleep_count = cardinality(places) THEN
-            FOREACH settled IN ARRAY done LOOP RETURN NEXT; END LOOP; -- for a small batch, cheaper than a query
+            -- For a small batch, a loop is cheaper than a query.
+            FOREACH settled IN ARRAY done || NULL::boolean LOOP RETURN NEXT; END LOOP;
             RETURN;
         END IF;
     END IF;

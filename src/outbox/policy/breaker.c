@@ -12,6 +12,7 @@
  *   a held breaker has a probe time, which is not before the time that the receiver asked for.
  * A tenant whose breaker is open or held is throttled, because only throttled tenants are probed. */
 #include "base/assert.h"
+#include "policy/bounds.h"
 #include "policy/policy.h"
 
 typedef enum event {
@@ -49,14 +50,6 @@ typedef struct context {
   trilha_breaker *destination;
   int64_t now_us;
 } context;
-
-static int64_t least(int64_t a, int64_t b) {
-  return a < b ? a : b;
-}
-
-static int64_t most(int64_t a, int64_t b) {
-  return a > b ? a : b;
-}
 
 /* --- pauses ------------------------------------------------------------------------------------------------------- */
 

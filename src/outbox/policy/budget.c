@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "policy/bounds.h"
 #include "policy/policy.h"
 
 enum {
@@ -40,14 +41,6 @@ struct trilha_account {
   size_t size;
   char tenant[];
 };
-
-static int64_t least(int64_t a, int64_t b) {
-  return a < b ? a : b;
-}
-
-static int64_t most(int64_t a, int64_t b) {
-  return a > b ? a : b;
-}
 
 /* --- accounts ----------------------------------------------------------------------------------------------------- */
 

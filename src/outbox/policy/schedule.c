@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "policy/bounds.h"
 #include "policy/policy.h"
 
 enum {
@@ -16,14 +17,6 @@ enum {
   SKIPS_PER_LANE = 8     /* cost less than the lane's delivery, so they are free too */
 };
 static const int64_t NS_PER_MS = 1000000;
-
-static int64_t least(int64_t a, int64_t b) {
-  return a < b ? a : b;
-}
-
-static int64_t most(int64_t a, int64_t b) {
-  return a > b ? a : b;
-}
 
 void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options,
                                 int64_t now_ns) {
@@ -103,7 +96,7 @@ static void advance(trilha_claim_schedule *s, const trilha_usual_result *result,
     empty->begun_ns = now_ns;
     memcpy(empty->begun_after, s->after, strlen(s->after) + 1);
   }
-  empty->open = result->lanes == 0;
+  empty->open = result->lanes == 0 || result->is_lone;
   empty->partial |= result->partial;
   empty->wraps += trilha_text_compare(result->after, trilha_text_of(s->after)) <= 0;
   if (result->after.data == s->after) return; /* a claim without room stays where it was */

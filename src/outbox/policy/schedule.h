@@ -4,7 +4,7 @@
  *
  *   claim       takes                                            is due
  *   throttled   lanes of throttled tenants, within the budget    every 250 ms, and at once while it finds lanes
- *   usual       lanes of the other tenants                       at once, until a whole round of tenants gave nothing
+ *   usual       lanes of the other tenants                       at once, until a whole round gave none or a lone one
  *   idle        the lanes still free, for recovered tenants      after the usual claim has begun to wait
  *
  * Throttled tenants go first, so that a backlog of healthy ones cannot keep a probe from being sent.
@@ -117,7 +117,7 @@ void trilha_claim_schedule_begin_list(const trilha_claim_schedule *schedule, tri
 int64_t trilha_claim_schedule_due_ns(const trilha_claim_schedule *schedule, bool any_throttled);
 /* Whether the last claims have shown that nothing can be claimed now. */
 bool trilha_claim_schedule_is_exhausted(const trilha_claim_schedule *schedule, bool any_throttled);
-/* Whether a whole round was allowed lanes and found none, and no claim has found one since. */
+/* Whether a whole round was allowed lanes and found none, and no claim has found more than a lone one since. */
 bool trilha_claim_schedule_has_caught_up(const trilha_claim_schedule *schedule);
 
 /* --- results of claims -------------------------------------------------------------------------------------------- */
@@ -126,6 +126,7 @@ typedef struct trilha_usual_result {
   trilha_text after; /* the last tenant that it visited; "" after a whole round */
   int64_t lanes;     /* that it gave */
   int64_t skipped;   /* tenants that cannot be served */
+  bool is_lone;      /* its whole round gave an idle worker one lane, which ends the round as none would */
   bool partial;      /* it scanned a tenant only from its low-water mark */
   bool is_out;       /* the destination's breaker is open */
   bool shut;         /* the destination allowed no lane */

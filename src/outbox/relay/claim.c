@@ -118,6 +118,7 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
 static void plan_next(trilha_relay_round *round, size_t lanes, trilha_text after) {
   const trilha_usual_result result = {.after = after,
                                       .lanes = (int64_t)lanes,
+                                      .is_lone = lanes == 1 && after.size == 0 && trilha_relay_is_idle(round, 2),
                                       .skipped = round->gate.skipped,
                                       .is_out = round->gate.outage_since_us != 0,
                                       .partial = round->floors.floored,

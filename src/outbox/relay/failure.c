@@ -4,6 +4,10 @@
 #include "relay/relay_internal.h"
 #include "relay/sending.h"
 
+bool trilha_relay_is_transient(trilha_status status) {
+  return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
+}
+
 void trilha_sending_set_unreachable(trilha_sending *sending) {
   sending->unreachable = true;
 }
@@ -55,8 +59,7 @@ static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status stat
   if (status == TRILHA_CONFLICT) return TRILHA_RESULT_REACHED;
   if (is_among(code, of_access)) return TRILHA_RESULT_DENIED;
   if (is_among(code, of_message)) return TRILHA_RESULT_MESSAGE_ERROR;
-  if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN)
-    return TRILHA_RESULT_UNAVAILABLE;
+  if (trilha_relay_is_transient(status)) return TRILHA_RESULT_UNAVAILABLE;
   return TRILHA_RESULT_ERROR;
 }
 

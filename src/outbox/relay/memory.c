@@ -8,20 +8,13 @@
  * SPARE_BYTES beyond its limit, and a fetch reads its first message whatever its size. */
 #include <stdlib.h>
 
+#include "policy/bounds.h"
 #include "relay/relay_internal.h"
 
 enum {
   SPARE_BYTES = 1 << 20,
   LARGE_BYTES = 4096 /* copying a smaller payload would cost more than its memory is worth */
 };
-
-static int64_t least(int64_t a, int64_t b) {
-  return a < b ? a : b;
-}
-
-static int64_t most(int64_t a, int64_t b) {
-  return a > b ? a : b;
-}
 
 static int64_t limit_of(const trilha_relay_round *round) {
   return most(SPARE_BYTES, (TRILHA_RELAY_BYTES_MAX - (trilha_relay_bytes_in_flight() - round->bytes)) / 2);

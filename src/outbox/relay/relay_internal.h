@@ -510,10 +510,7 @@ void trilha_relay_ask_for_replacement(trilha_relay *relay);
 bool trilha_relay_is_overdue_for_replacement(const trilha_relay *relay);
 
 /* reservations.c */
-/* Closes a lane that its handler has settled. */
-void trilha_relay_close_settled_lane(trilha_sending *lane);
-/* Call it at the end of each turn. */
-void trilha_relay_update_offer(const trilha_relay_round *round);
+void trilha_relay_update_offer(const trilha_relay_round *round); /* at the end of each turn */
 void trilha_relay_withdraw_offers(const trilha_relay_worker *worker);
 /* Takes the lanes of the reservations that have ended. */
 trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
@@ -606,6 +603,9 @@ void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_grou
 void trilha_relay_window_note_close(trilha_relay_round *round, const trilha_relay_group *group);
 /* The lanes that may be claimed now. */
 size_t trilha_relay_window_room(const trilha_relay_round *round);
+int trilha_relay_share_room(const trilha_relay_round *round); /* all lanes may be of one tenant; it can be negative */
+/* Whether claims have caught up, and so many more lanes fit without a limit. No lane then waits for another's end. */
+bool trilha_relay_is_idle(const trilha_relay_round *round, int lanes);
 /* Most lanes of one tenant in flight at the round's destination, now. The default counts this worker's lanes, and a
  * configured quota those of all workers. */
 unsigned trilha_relay_quota(const trilha_relay_round *round);
@@ -701,6 +701,7 @@ void trilha_relay_wake_failed_heads(trilha_relay_worker *worker);
 void trilha_relay_store_hung_calls(trilha_relay *relay, trilha_outbox_store *store);
 
 /* failure.c */
+bool trilha_relay_is_transient(trilha_status status);
 /* Classifies the failed send whose result the lane holds. */
 void trilha_relay_note_failure(trilha_sending *lane, trilha_status status);
 trilha_lane_use trilha_relay_use_of(const trilha_sending *lane);

@@ -20,6 +20,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "policy/bounds.h"
 #include "relay/relay_internal.h"
 
 enum {
@@ -55,17 +56,22 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
   if (left <= 0 || trilha_suspects_hold_others()) return 0;
   wanted.begun_ns = trilha_clock_monotonic_ns();
   wanted.report_trusted_until = trilha_deadline_in_ms(TRILHA_RELAY_REPORT_MS);
+  const int64_t lease_ms = relay->rules[wanted.transport].lease_ms;
   pthread_mutex_lock(&relay->lock);
   for (trilha_relay_reservation *r = relay->reservations; r < relay->reservations + TRILHA_RELAY_RESERVATIONS; r++) {
-    if (r->state == TRILHA_RESERVATION_FREE) unused = r;
-    left -= r->state != TRILHA_RESERVATION_FREE && r->transport == wanted.transport;
+    if (r->state == TRILHA_RESERVATION_FREE)
+      unused = r;
+    else if (memcmp(r->message_id, wanted.message_id, sizeof r->message_id) != 0)
+      left -= r->transport == wanted.transport;
+    else if (r->transport == wanted.transport || relay->rules[r->transport].lease_ms != lease_ms)
+      left = 0; /* outbox_save gives all leases of a message one duration */
   }
-  const bool reserves = left > 0 && unused != NULL && find(relay, &wanted) == NULL && trilha_relay_takes_more(relay);
+  const bool reserves = left > 0 && unused != NULL && trilha_relay_takes_more(relay);
   if (reserves) *unused = wanted;
   pthread_mutex_unlock(&relay->lock);
   if (!reserves) return 0;
   (void)snprintf(ret_owner, owner_size, "%s", relay->owner);
-  return relay->rules[wanted.transport].lease_ms;
+  return lease_ms;
 }
 
 void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
@@ -95,37 +101,18 @@ static bool serves(const trilha_relay_worker *worker) {
   return worker == worker->relay->workers;
 }
 
-static int least(int a, int b) {
-  return a < b ? a : b;
-}
-
-/* Within one tenant's share, because all may be of one tenant. */
-static int room_in(const trilha_relay_round *round) {
-  return least((int)trilha_relay_window_room(round), (int)trilha_relay_quota(round) - (int)round->open);
-}
-
-/* Limits that count all workers need the claim's lock, and the erasure ledger needs a moment without leases. */
+/* The erasure ledger needs a moment without leases. */
 static bool may_offer(const trilha_relay_round *round) {
-  const trilha_relay *relay = round->worker->relay;
-  return round->worker->store->op->read_saved_lane != NULL && relay->quota_grows && !trilha_relay_is_limited(round) &&
-         relay->apply_ledger == NULL && trilha_relay_may_claim(round->worker) && !relay->options.once &&
-         trilha_claim_schedule_has_caught_up(&round->schedule) && !round->gate.failing && !round->gate.any_throttled &&
-         !round->has_unread_lease && round->budget.wary_until_ms <= trilha_clock_monotonic_ns() / 1000000;
+  return round->worker->store->op->read_saved_lane != NULL && round->worker->relay->apply_ledger == NULL &&
+         trilha_relay_may_claim(round->worker) && !round->has_unread_lease && trilha_relay_is_idle(round, 1);
 }
 
 void trilha_relay_update_offer(const trilha_relay_round *round) {
   if (!round->in_process || !serves(round->worker)) return;
   const int unfinished = (int)(round->open - round->finished.count);
-  const int offer = may_offer(round) ? least(room_in(round), least(OFFER_MAX, BUSY_LANES - unfinished)) : 0;
+  const int offer =
+      may_offer(round) ? (int)least(trilha_relay_share_room(round), least(OFFER_MAX, BUSY_LANES - unfinished)) : 0;
   atomic_store(&round->worker->relay->offers[round - round->worker->rounds], offer);
-}
-
-/* A claim follows only if this lane may have kept another one waiting. The watch finds all others. */
-void trilha_relay_close_settled_lane(trilha_sending *lane) {
-  trilha_relay_round *round = lane->round;
-  if (!may_offer(round) || room_in(round) <= 0) trilha_relay_claim_soon(round);
-  round->settled_ms = trilha_clock_monotonic_ns() / 1000000;
-  trilha_relay_close_lane(lane);
 }
 
 void trilha_relay_withdraw_offers(const trilha_relay_worker *worker) {
@@ -150,10 +137,10 @@ static void stop_offering(trilha_relay_round *round, const trilha_error *why) {
 static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *r, trilha_error *err) {
   trilha_relay *relay = round->worker->relay;
   trilha_error own = {0};
-  const bool sends = r->state == TRILHA_RESERVATION_COMMITTED && room_in(round) > 0;
+  const bool sends = r->state == TRILHA_RESERVATION_COMMITTED && trilha_relay_share_room(round) > 0;
   const trilha_status status = trilha_relay_take_saved_lane(round, r, sends, &own);
   const bool has_expired = trilha_clock_monotonic_ns() - r->begun_ns > round->rules->lease_ms * 1000000;
-  const bool transient = status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
+  const bool transient = trilha_relay_is_transient(status);
   if (transient && !has_expired) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && !transient) stop_offering(round, &own);
   free(r->report);

@@ -443,7 +443,9 @@ void trilha_relay_arrived(trilha_sending *lane) {
   remove_call(round, lane);
   if (lane->settled_by_handler) { /* so whatever went wrong afterwards changes nothing */
     advance(lane, 1);
-    trilha_relay_close_settled_lane(lane);
+    if (!trilha_relay_is_idle(round, 1)) trilha_relay_claim_soon(round);
+    round->settled_ms = trilha_clock_monotonic_ns() / 1000000;
+    trilha_relay_close_lane(lane);
     return;
   }
   if (TRILHA_FAULT("relay.send.after")) {

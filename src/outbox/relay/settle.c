@@ -149,10 +149,6 @@ static void count_outcome(trilha_relay_round *round, const trilha_sending *lane,
 
 /* --- writing -------------------------------------------------------------------------------------------------- */
 
-static bool may_pass(trilha_status status) {
-  return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
-}
-
 /* Repeating is safe: what an unanswered commit did settle is told as lost the second time, and changes nothing. */
 static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
   /* In an outage, a hosted relay keeps its lanes and tries again by itself. A pause here would delay its shutdown. */
@@ -161,7 +157,8 @@ static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
     trilha_error own = {0};
     trilha_status status = trilha_relay_store_outcomes(round, &own);
     if (status == TRILHA_OK) return TRILHA_OK;
-    if (!repeats || !may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
+    if (!repeats || !trilha_relay_is_transient(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX)
+      return trilha_error_copy(err, &own);
     trilha_clock_sleep_ms(backoff_ms(&round->worker->relay->policy, 1));
   }
 }
@@ -191,9 +188,13 @@ static void close_settled(trilha_relay_round *round) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   round->settled_ms = now_ns / 1000000;
   trilha_batching_note_settlement(&round->batching, now_ns);
+  const bool is_idle = trilha_relay_is_idle(round, 1);
+  const trilha_lane_outcome *outcome = round->outcomes;
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
-       lane = trilha_relay_take(&round->finished)) {
-    trilha_claim_schedule_note_settled(&round->schedule, lane->ticket.paid != TRILHA_PAID_NOTHING, lane->slow, now_ns);
+       lane = trilha_relay_take(&round->finished), outcome++) {
+    if (!is_idle || !outcome->parked)
+      trilha_claim_schedule_note_settled(&round->schedule, lane->ticket.paid != TRILHA_PAID_NOTHING, lane->slow,
+                                         now_ns);
     trilha_relay_refund_rate(lane);
     trilha_relay_close_lane(lane);
   }

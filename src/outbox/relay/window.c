@@ -3,6 +3,7 @@
  * A claim and a settlement cost nearly the same for one lane and for a hundred, so the window grows while it is in full
  * use and its lanes are settled quickly. A tenant's share grows with it. It shrinks for a slow destination, whose lanes
  * other workers could take, and when a fresh message overtakes a backlog, since it would wait for a large batch. */
+#include "policy/bounds.h"
 #include "relay/relay_internal.h"
 
 void trilha_relay_window_init(trilha_relay_round *round) {
@@ -39,6 +40,20 @@ size_t trilha_relay_window_room(const trilha_relay_round *round) {
   const size_t occupied = scaled < round->open ? scaled : round->open;
   const size_t room = round->window > occupied ? round->window - occupied : 0, fit = trilha_relay_memory_room(round);
   return room < fit ? room : fit;
+}
+
+int trilha_relay_share_room(const trilha_relay_round *round) {
+  return (int)least((int64_t)trilha_relay_window_room(round),
+                    (int64_t)trilha_relay_quota(round) - (int64_t)round->open);
+}
+
+/* Under a limit that counts all workers, only a claim can tell. */
+bool trilha_relay_is_idle(const trilha_relay_round *round, int lanes) {
+  const trilha_relay *relay = round->worker->relay;
+  return trilha_claim_schedule_has_caught_up(&round->schedule) && relay->quota_grows && !relay->options.once &&
+         !trilha_relay_is_limited(round) && !round->gate.failing && !round->gate.any_throttled &&
+         round->budget.wary_until_ms <= trilha_clock_monotonic_ns() / 1000000 &&
+         trilha_relay_share_room(round) >= lanes;
 }
 
 void trilha_relay_window_note_close(trilha_relay_round *round, const trilha_relay_group *group) {

@@ -271,7 +271,7 @@ static void abandon(trilha_relay_worker *w, bool goes_on) {
 
 static bool passes_by_itself(const trilha_relay *relay, trilha_status status, const trilha_error *why) {
   if (relay->restarts && strcmp(why->code, "STORE_REPLACED") == 0) return false; /* a restart opens the new file */
-  return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
+  return trilha_relay_is_transient(status);
 }
 
 static bool is_outdated(const char *code) {

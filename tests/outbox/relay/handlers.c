@@ -12,6 +12,13 @@ static handlers *handlers_of(const trilha_outbox_store *store) {
   return address.whole;
 }
 
+static trilha_status claim(trilha_outbox_store *store, const trilha_claim *asked, trilha_arena *arena,
+                           trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after, trilha_error *err) {
+  handlers *h = handlers_of(store);
+  h->claims += trilha_text_is(asked->destination, "everything");
+  return h->real->claim(store, asked, arena, leases, ret_count, ret_after, err);
+}
+
 static trilha_status fetch(trilha_outbox_store *store, trilha_text to, const trilha_lane_lease *leases, size_t count,
                            trilha_fetch_limits limits, trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
                            trilha_error *err) {
@@ -42,6 +49,7 @@ static size_t capacity(void *user, int64_t *ret_again_ms) {
   if (worker->store->op != &h->counted) {
     h->real = worker->store->op;
     h->counted = *h->real;
+    h->counted.claim = claim;
     h->counted.fetch = fetch;
     h->counted.settle = settle;
     if (h->real->read_saved_lane != NULL) h->counted.read_saved_lane = read_saved_lane;

@@ -25,6 +25,7 @@ typedef struct handlers {
   trilha_sending *calls[HANDLER_CALLS_MAX];
   atomic_int begun;
   int ended;
+  atomic_int claims; /* at the first destination */
   atomic_int claimed_lanes, saved_reads, settled_lanes, settlements;
   atomic_int looks;                /* at the capacity, which precedes each claim */
   atomic_int failing_reads;        /* so many reads of a saved lane find the database unreachable */

@@ -713,10 +713,32 @@ static void a_handler_with_a_snapshot_or_a_changed_lease_settles_nothing(void **
   assert_int_equal(deliveries(h), 1);
 }
 
+/* --- claims around a lone lane ----------------------------------------------------------------------------------- */
+
+/* The worker takes a reserved lane in a later turn than all that it was woken for before. */
+static void a_lone_lane_takes_one_claim_and_a_parked_one_causes_none(void **state) {
+  handlers *h = *state;
+  h->options.scan_ms = 3600000;
+  handlers_start(h);
+  const save first = deliver_saved(h, "first");
+  expect_delivery(h, &first);
+  h->claims = 0;
+  const save claimed = {.message = trilha_producer_say(&h->producer, "acme", "claimed")};
+  trilha_relay_ring(h->relay);
+  expect_delivery(h, &claimed);
+  const save last = deliver_saved(h, "last");
+  assert_int_equal(h->claims, 1);
+
+  const save successor = {.message = trilha_producer_say(&h->producer, "acme", "last")};
+  expect_call(h, &last, 1);
+  expect_delivery(h, &successor); /* without a wake-up, and before any poll */
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       HANDLERS_TEST(from_the_commit_to_the_handler_the_relay_neither_reads_nor_writes),
+      HANDLERS_TEST(a_lone_lane_takes_one_claim_and_a_parked_one_causes_none),
       HANDLERS_TEST(a_report_gives_the_envelope_that_a_claim_gives),
       HANDLERS_TEST(without_a_copy_the_relay_reads_the_number_under_which_the_predecessor_was_sent),
       HANDLERS_TEST(a_large_payload_needs_no_read_either),

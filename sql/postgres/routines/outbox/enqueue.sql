@@ -31,16 +31,28 @@ END
 $$;
 
 -- Enqueues a message with outbox_save. Refuses the id of a delayed message.
+-- A caller that gives an id can ask for leases in the local setting trilha.lease (docs/adr/0144), whose lines are that
+-- id, the owner, the milliseconds and the destinations. The answer of outbox_save then replaces them, so that a
+-- rollback to a savepoint undoes it with the message. This needs no further privilege, and older outboxes ignore it.
 CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue(tenant_id text, aggregate_type text, aggregate_key text,
     message_type text, version text, payload text, origin text, correlation_id uuid, message_id uuid DEFAULT NULL,
     company_id text DEFAULT NULL, causation_id uuid DEFAULT NULL, traceparent text DEFAULT NULL,
     occurred_at timestamptz DEFAULT NULL) RETURNS {{p}}outbox_enqueued
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    asked text[];
 BEGIN
     IF message_id IS NULL THEN
         message_id := {{p}}outbox_message_id();
     ELSE
         PERFORM {{p}}outbox_delayed_check_id(message_id);
+        asked := string_to_array(current_setting('trilha.lease', true), chr(10));
+        IF asked[1] = message_id::text THEN
+            RETURN (message_id, split_part(set_config('trilha.lease', {{p}}outbox_save(tenant_id, aggregate_type,
+                aggregate_key, message_type, version, payload, origin, correlation_id, message_id, company_id,
+                causation_id, traceparent, occurred_at, asked[4:], -1, asked[2], asked[3]::bigint), true), chr(10),
+                1)::bigint)::{{p}}outbox_enqueued;
+        END IF;
     END IF;
     RETURN (message_id, {{p}}outbox_save(tenant_id, aggregate_type, aggregate_key, message_type, version, payload,
         origin, correlation_id, message_id, company_id, causation_id, traceparent, occurred_at, NULL, NULL, NULL,
@@ -291,6 +303,7 @@ $$;
 --
 -- p_destinations are those that the caller expects: one that never had a route for the type is refused. Bit N of
 -- p_leases asks to lease the lane of destination N + 1 of that list for p_owner, a relay in the caller's process.
+-- With p_leases -1 it asks for all of them, and expects none.
 -- Returns the sequence, and after it a line for each destination: the report of its lease, or its outbox_route_state.
 CREATE OR REPLACE FUNCTION {{p}}outbox_save(p_tenant text, p_type text, p_key text, p_name text, p_version text,
     p_payload text, p_origin text, p_correlation uuid, p_message uuid, p_company text, p_causation uuid, p_trace text,
@@ -331,6 +344,7 @@ BEGIN
     ORDER BY r.lowest DESC
     LIMIT 1;
     IF targets IS NULL THEN -- it has no route, or another dispatcher has its path
+        IF p_leases = -1 THEN p_destinations := NULL; END IF;
         PERFORM {{p}}outbox_route_state(p_name, d.name) FROM unnest(p_destinations) d (name);
         targets := {{p}}outbox_route_search(p_name COLLATE "C");
         p_leases := NULL;
@@ -375,7 +389,7 @@ BEGIN
             END;
             IF is_plain IS NULL THEN
                 answer := answer || chr(10) || CASE
-                    WHEN (targets >> number) & 1 = 1 THEN 'Installed'
+                    WHEN (targets >> number) & 1 = 1 OR p_leases = -1 THEN 'Installed'
                     ELSE {{p}}outbox_route_state(p_name, wanted)
                 END;
             ELSE

@@ -227,6 +227,7 @@ $$;
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
+-- If every lane that it has settled is parked, one further row follows, with NULL.
 --
 -- p_nexts is the first sequence that was not delivered. p_outcomes says how the lease ends:
 --   released  Messages may be left. The lane is due after its delay.
@@ -387,7 +388,8 @@ BEGIN
             RAISE EXCEPTION 'an aggregate moved while it was locked' USING ERRCODE = 'serialization_failure';
         END IF;
         IF asleep_count = cardinality(places) THEN
-            FOREACH settled IN ARRAY done LOOP RETURN NEXT; END LOOP; -- for a small batch, cheaper than a query
+            -- For a small batch, a loop is cheaper than a query.
+            FOREACH settled IN ARRAY done || NULL::boolean LOOP RETURN NEXT; END LOOP;
             RETURN;
         END IF;
     END IF;

@@ -276,6 +276,7 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
   for (size_t i = 0; i < count; i++) {
     outcomes[i].met_other_server = is_other_server;
     outcomes[i].settled = !is_other_server && (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
+    outcomes[i].parked = outcomes[i].settled && (size_t)PQntuples(r) > count;
   }
   return TRILHA_OK;
 }

@@ -170,7 +170,7 @@ trilha_status trilha_sqlite_outbox_renew(trilha_outbox_store *store, trilha_text
 
 /* *ret_parked false: messages are left for the lane, or the lease is lost. */
 static trilha_status try_park(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                              trilha_lane_outcome *outcome, bool *ret_parked, trilha_error *err) {
+                              trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *left = NULL, *park = NULL;
   int64_t one = 0;
   bool any = true;
@@ -188,7 +188,7 @@ static trilha_status try_park(trilha_sqlite_connection *c, const char *prefix, i
   status = trilha_sqlite_value(c, left, &one, &any, err);
   if (status != TRILHA_OK || any) return status;
   status = trilha_sqlite_outbox_run(c, park, &changes, err);
-  *ret_parked = outcome->settled = status == TRILHA_OK && changes == 1;
+  outcome->parked = outcome->settled = status == TRILHA_OK && changes == 1;
   return status;
 }
 
@@ -261,16 +261,16 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
                                 trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *settle = NULL;
   const bool failed = trilha_outcome_is_failure(outcome->kind), has_cause = trilha_outcome_has_cause(outcome->kind);
-  bool stands = false, parked = false, aside = false;
+  bool stands = false, aside = false;
   int changes = 0;
-  outcome->settled = false;
+  outcome->settled = outcome->parked = false;
   trilha_status status = message_stands(c, prefix, outcome, &stands, err);
   if (status != TRILHA_OK || !stands) return status;
   status = is_held(c, prefix, outcome, &aside, err);
   if (status == TRILHA_OK && outcome->kind == TRILHA_LANE_DRAINED)
-    status = try_park(c, prefix, destination, outcome, &parked, err);
+    status = try_park(c, prefix, destination, outcome, err);
   if (status == TRILHA_OK && failed) status = note_attempt(c, prefix, destination, now_us, outcome, err);
-  if (status != TRILHA_OK || parked) return status;
+  if (status != TRILHA_OK || outcome->parked) return status;
   status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(settle, 1, destination);
