@@ -56,6 +56,7 @@ if get_option('tests')
     ['inbox', ['postgresql'], ['node', 'processes']],
     ['loading', ['postgresql'], ['node', 'processes']],
     ['backlog', ['postgresql'], ['node', 'processes']],
+    ['leases', ['postgresql'], ['node', 'processes']],
     ['conflicts', ['postgresql'], ['node', 'processes']],
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -19,7 +19,9 @@ const { PACKAGE, STORE, CORRELATION } = process.env;
 const { openBus } = require(PACKAGE), { Inbox, Outbox, transaction } = require(`${PACKAGE}/dist/src/outbox`);
 const pool = new (require('pg').Pool)({ connectionString: STORE });
 const insert = (key) => `INSERT INTO effect VALUES ('${key}') ON CONFLICT DO NOTHING`;
-let bus, typeorm, third;
+const outbox = new Outbox({ schema: 'billing', origin: 'shop' });
+const order = (aggregate_key) => ({ message_type: 'placed', aggregate_type: 'order', aggregate_key, payload: {} });
+let bus, typeorm, third, held;
 const steps = { begun: Promise.withResolvers(), commit: Promise.withResolvers(), committed: Promise.withResolvers(), end: Promise.withResolvers() };
 const commands = {
   publish: async (event_id) => void await (bus ??= await openBus({ store: STORE }))
@@ -73,6 +75,29 @@ const commands = {
     new Outbox({ schema: 'billing' }).startRelay(await openBus({ store: STORE, eventLog: false }), { handlers: { stock } });
     await steps.begun.promise;
   },
+  // The only write is an enqueue, which a savepoint may undo. It ends like `careless`.
+  enqueue: (kept) => transaction(pool, async (tx) => {
+    await tx.query('SAVEPOINT s');
+    await outbox.enqueue(tx, order('1'));
+    await tx.query(`${kept === 'kept' ? '' : 'ROLLBACK TO s;'} SET LOCAL synchronous_commit = off; SET LOCAL ROLE pg_monitor`);
+  }),
+  // Starts a relay whose handler's transaction waits for `release`, on that URL.
+  async serve(url) {
+    held = Promise.withResolvers();
+    const handle = new Inbox(new (require('pg').Pool)({ connectionString: url }).on('error', () => {}), { schema: 'billing', consumer: 'c' })
+      .handler(async (tx, { aggregate_key }) => void await tx.query(insert(aggregate_key)));
+    const stock = (message, delivery) => (steps.begun.resolve(), held.promise.then(() => handle(message, delivery))
+      .catch((error) => (steps.end.resolve(error.code), Promise.reject(error))));
+    outbox.startRelay(await openBus({ store: STORE, eventLog: false }), { handlers: { stock } });
+  },
+  called: () => steps.begun.promise,
+  release: async () => held.resolve(),
+  refusal: () => steps.end.promise,
+  // Commits only a message that has leased its lane.
+  lease: (key) => transaction(pool.on('error', () => {}), async (tx) => {
+    await outbox.enqueue(tx, order(key));
+    if (!(await tx.query("SELECT FROM billing.outbox_lane WHERE state = 'L' AND aggregate_key = $1", [key])).rowCount) throw new Error('not leased');
+  }),
   commit: () => (steps.commit.resolve(), steps.committed.promise),
   end: async () => steps.end.resolve(),
   unwritten: (role) => transaction(pool, async (tx) => {
@@ -133,17 +158,11 @@ def test_a_commit_waits_through_a_pooler_with_the_standby_function_and_without_i
     assert len(bodies) == 2 and bodies[0] == bodies[1], bodies
     assert primary.sql("SELECT core.require_standby(), pg_current_xact_id_if_assigned()") == [("f", "")]
 
-    def all_wait() -> None:
+    with primary.standby_away():
         for line in 2 * [f"inbox {uuid.uuid4()}", f"careless {uuid.uuid4()}", "unwritten NONE", "unwritten pg_monitor"]:
             assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
-    with primary.standby_away():
-        all_wait()
         assert primary.sql("SET TRANSACTION READ ONLY; SELECT core.require_standby()") == [("t",)]
         assert {node.ask_cancelled(primary, f"sql {name}") for name in functions} == {"SyncRepWaitForLSN"}
-        primary.sql("CREATE OR REPLACE FUNCTION billing.outbox_require_standby() RETURNS boolean LANGUAGE sql AS 'SELECT 1 / 0 = 1'")
-        assert node.ask("unwritten NONE") == "DATABASE_ERROR"  # so it is called
-        for line in (f"careless {uuid.uuid4()}", "unwritten pg_monitor"):  # without the privilege
-            assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
     assert node.ask(f"careless {uuid.uuid4()}") == "ok"
 
 
@@ -159,6 +178,43 @@ def test_a_backlog_writes_its_rows_last_through_a_pooler_and_waits_for_the_stand
     assert node.ask("third begin") == "ok"
     with primary.standby_away():
         assert node.ask_cancelled(primary, "third end") == "COMMIT_UNKNOWN"
+
+
+def with_outbox(url: str) -> None:
+    store = CLEANUP.enter_context(PostgresStore(url))
+    for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "stock", "-S", "billing")):
+        assert store.run(*words).status == 0
+
+
+def test_an_enqueue_waits_for_the_standby_and_leases_its_lane_through_a_pooler() -> None:
+    compile_package()
+    primary = Primary()
+    with_outbox(primary.url)
+    node = start(primary.pooled)
+    with primary.standby_away():
+        for line in ("enqueue kept", "enqueue undone"):
+            assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
+    assert [node.ask(f"serve {primary.pooled}"), node.ask("release")] == ["ok", "ok"]
+    for key in "abc":
+        wait_until(lambda key=key: node.ask(f"lease {key}") == "ok", "an enqueue leases its lane")
+    wait_until(lambda: not primary.sql("SELECT FROM billing.outbox_lane"), "the messages are settled")
+    assert primary.sql("SELECT key FROM effect ORDER BY 1") == [("1",), ("a",), ("b",), ("c",)]
+    assert not primary.sql("SELECT FROM billing.outbox_attempt")
+
+
+def test_a_leased_message_that_a_failover_loses_has_no_effect() -> None:
+    compile_package()
+    pair = Pair()
+    with_outbox(pair.both())
+    pair.sql("CREATE TABLE effect (key text PRIMARY KEY)")
+    pair.cut_standby()
+    node = start(pair.direct("a"))
+    assert node.ask(f"serve {pair.direct('b')}") == "ok"
+    wait_until(lambda: node.ask("lease lost") == "ok", "an enqueue leases its lane")
+    assert node.ask("called") == "ok"
+    pair.fail_over()
+    assert [node.ask("release"), node.ask("refusal")] == ["ok", "SERVER_CHANGED"]
+    assert not pair.sql("SELECT FROM effect")
 
 
 def test_a_role_with_a_statement_timeout_and_local_commits_loses_nothing_in_a_failover():
@@ -212,9 +268,7 @@ def test_health_shows_the_events_that_a_failover_lost():
 def test_a_call_that_outlasts_a_failover_confirms_no_lost_effect():
     compile_package()
     pair = Pair()
-    store = CLEANUP.enter_context(PostgresStore(pair.both()))
-    for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "stock", "-S", "billing")):
-        assert store.run(*words).status == 0
+    with_outbox(pair.both())
     pair.sql("CREATE TABLE effect (key text PRIMARY KEY)")
     pair.sql(ENQUEUE.format(kind="pedido.criado", key="lost"))
     node = start(pair.both())

@@ -279,6 +279,7 @@ describe('joining on PostgreSQL', () => {
         assert.deepEqual(
           {
             empty: await trips(ignore),
+            request: await trips((tx) => counted.insert(tx, 'counted').then(() => outbox.enqueue(message('counted')))),
             tx: await thrice((tx) => counted.insert(tx, 'counted')),
             enqueue: await thrice(() => outbox.enqueue(message('counted'))),
             read: await thrice(() => counted.value(counted.db, 'SELECT count(*) AS value FROM effect')),
@@ -288,11 +289,12 @@ describe('joining on PostgreSQL', () => {
           },
           // MikroORM's global EntityManager is tx, and it makes and releases savepoints of its own.
           {
-            empty: 3,
-            tx: 6,
-            enqueue: 6,
-            read: 6,
-            ...(name === 'mikroorm' ? { write: 6, own: 15, nested: 15 } : { write: 9, own: 9, nested: 9 }),
+            empty: 2,
+            request: 3,
+            tx: 5,
+            enqueue: 4,
+            read: 5,
+            ...(name === 'mikroorm' ? { write: 5, own: 14, nested: 15 } : { write: 8, own: 8, nested: 8 }),
           },
         );
         const handler = new Inbox(counted.db, { schema: 'shop', consumer: 'counted' }).handler(async (tx) => {

@@ -45,6 +45,8 @@ NAPI_MODULE_INIT() {
       {.utf8name = "shutdown", .method = node_shutdown},
       {.utf8name = "startRelay", .method = node_relay_start},
       {.utf8name = "wakeRelay", .method = node_relay_wake},
+      {.utf8name = "reserveLane", .method = node_reserve_lane},
+      {.utf8name = "endReservation", .method = node_end_reservation},
   };
   raise_thread_stack();
   napi_status status = napi_define_properties(env, exports, sizeof functions / sizeof functions[0], functions);

@@ -148,6 +148,8 @@ napi_value node_expect_end(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);
 napi_value node_relay_start(napi_env env, napi_callback_info info);
 napi_value node_relay_wake(napi_env env, napi_callback_info info);
+napi_value node_reserve_lane(napi_env env, napi_callback_info info);
+napi_value node_end_reservation(napi_env env, napi_callback_info info);
 
 /* --- items.c ----------------------------------------------------------------------------------------------------- */
 

@@ -1,4 +1,5 @@
 /* The calls that do not block: publishing, subscribing, consuming and acknowledging. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "addon.h"
@@ -185,6 +186,37 @@ napi_value node_relay_wake(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
+/* reserveLane(session, id, destination, messageId): returns the owner and the milliseconds as two lines, or undefined.
+ */
+napi_value node_reserve_lane(napi_env env, napi_callback_info info) {
+  napi_value argv[4];
+  trilha_text texts[2];
+  char owner[64], lines[96];
+  trilha_error error = {0};
+  node_session *session = node_session_of(env, info, argv, 4, true);
+  if (session == NULL || node_copy_texts(env, argv + 2, 2, &session->scratch, texts, &error) != TRILHA_OK) return NULL;
+  const int64_t ms = trilha_async_reserve_lane(session->async, (int64_t)node_id(env, argv[1]), texts[0].data,
+                                               texts[1].data, owner, sizeof owner);
+  (void)snprintf(lines, sizeof lines, "%s\n%lld", owner, (long long)ms);
+  return ms == 0 ? NULL : node_text_value(env, trilha_text_of(lines));
+}
+
+/* endReservation(session, id, destination, messageId, report, message, mayBeLeased, committed) */
+napi_value node_end_reservation(napi_env env, napi_callback_info info) {
+  napi_value argv[8];
+  trilha_text texts[4];
+  trilha_error error = {0};
+  bool may_be_leased = false, committed = false;
+  node_session *session = node_session_of(env, info, argv, 8, true);
+  if (session == NULL || node_copy_texts(env, argv + 2, 4, &session->scratch, texts, &error) != TRILHA_OK) return NULL;
+  napi_get_value_bool(env, argv[6], &may_be_leased);
+  napi_get_value_bool(env, argv[7], &committed);
+  trilha_async_end_reservation(session->async, (int64_t)node_id(env, argv[1]), texts[0].data, texts[1].data,
+                               texts[2].data, texts[3].data, may_be_leased, committed);
+  if (session->scratch.capacity > SCRATCH_KEPT_BYTES) node_bytes_done(&session->scratch);
+  return NULL;
+}
+
 /* Answers 1 or 0. */
 static trilha_status kafka_feeds(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
                                  trilha_error *error) {
@@ -295,9 +327,7 @@ napi_value node_counts(napi_env env, napi_callback_info info) {
   napi_set_named_property(env, object, "publishes", node_number_value(env, (double)counts.publishes));
   napi_set_named_property(env, object, "deliveries", node_number_value(env, (double)counts.deliveries));
   napi_set_named_property(env, object, "items", node_number_value(env, (double)counts.items));
-  napi_set_named_property(env, object, "refused", node_number_value(env, (double)counts.refused));
   napi_set_named_property(env, object, "retrying", node_number_value(env, (double)counts.retrying));
-  napi_set_named_property(env, object, "resuming", node_number_value(env, (double)counts.resuming));
   if (counts.lost_last_sequence == 0) return object;
   napi_set_named_property(env, object, "lostFirst", node_number_value(env, (double)counts.lost_first_sequence));
   napi_set_named_property(env, object, "lostLast", node_number_value(env, (double)counts.lost_last_sequence));

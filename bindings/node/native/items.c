@@ -21,6 +21,7 @@ enum {
   ELSEWHERE,
   ENQUEUED_AT_MS,
   SOURCE,
+  IS_SAVED,
   ARGUMENTS
 };
 
@@ -93,6 +94,7 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
     values[ATTEMPT] = node_number_value(env, (double)item->attempt);
     values[DEPTH] = node_number_value(env, item->depth);
     if (item->failed_before) napi_get_boolean(env, true, &values[FAILED_BEFORE]);
+    if (item->lease != NULL) napi_get_boolean(env, true, &values[IS_SAVED]);
     if (item->elsewhere != NULL) values[ELSEWHERE] = node_text_value(env, trilha_text_of(item->elsewhere));
     const char *source = trilha_async_item_source(item);
     if (source != NULL) values[SOURCE] = node_text_value(env, trilha_text_of(source));

@@ -340,5 +340,6 @@ test('a pool that resets its sessions fails no call, and gets no more prepared s
     prepared.push((await pool.query('SELECT FROM pg_prepared_statements')).rowCount);
     await pool.query('DISCARD ALL');
   }
-  assert.deepEqual(prepared, [0, 2, 0, 0, 0]);
+  // The second call's accept has another text than the first, so only its last statement is lost.
+  assert.deepEqual(prepared, [2, 1, 0, 0, 0]);
 });

@@ -7,6 +7,7 @@ import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Worker } from 'node:worker_threads';
+import type { BusOptions } from 'trilha';
 import { BAD, type Part, type Plan } from './crashing.js';
 import { enqueue } from './enqueue.js';
 import { PACKAGE, PATIENCE_MS, freshBus, freshOptions, onPostgres, publish, range, scratch, until } from './fixture.js';
@@ -28,10 +29,10 @@ async function kill(child: ChildProcess): Promise<void> {
   if (!hasEnded(child)) await Promise.all([once(child, 'exit'), child.kill('SIGKILL')]);
 }
 
-async function deploy(t: TestContext) {
+async function deploy(t: TestContext, overrides: BusOptions = {}) {
   const { bus, store } = await freshBus(t);
   await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
-  const { options } = await freshOptions({ store });
+  const { options } = await freshOptions({ store, ...overrides });
   const folder = mkdtempSync(join(scratch, 'app-'));
   const journal = join(folder, 'journal');
   writeFileSync(journal, '');
@@ -82,6 +83,16 @@ async function deploy(t: TestContext) {
     },
   };
 }
+
+if (onPostgres)
+  test('a restarted relay takes over the lease of an enqueue whose process died in its commit', async (t) => {
+    const app = await deploy(t, { keys: undefined });
+    await once(app.start({ parts: ['relay'], fault: 'none', diesInCommit: true }), 'exit');
+    assert.deepEqual(app.attempts(0), []);
+    app.start({ parts: ['relay'], fault: 'none' });
+    await until(() => app.handled(0));
+    assert.deepEqual([app.attempts(0), app.entries('relay.took_over').length], [[2], 1]);
+  });
 
 for (const part of ['relay', 'consumer'] as const) {
   const tookOver = part === 'relay' ? 'relay.took_over' : 'consumer.holder_died';

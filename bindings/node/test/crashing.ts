@@ -2,7 +2,9 @@
 import { appendFileSync, existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, workerData } from 'node:worker_threads';
+import { Client } from 'pg';
 import { type BusOptions, type Delivery, type EventBus, openBus } from 'trilha';
+import { Outbox, transaction } from 'trilha/outbox';
 
 export const BAD = 13;
 const CALL_MS = 300;
@@ -42,6 +44,22 @@ export interface Plan {
   listener?: [event: 'uncaughtException' | 'unhandledRejection', reaction: keyof typeof reactions];
   /** Good calls last until this file exists. */
   goodAfter?: string;
+  /** It commits the message { n: 0 } with a lease for its relay, and dies before it learns of that commit. */
+  diesInCommit?: boolean;
+}
+
+async function dieInCommit(outbox: Outbox, store: string): Promise<void> {
+  const client = new Client(store);
+  await client.connect();
+  const message = { message_type: 'a', aggregate_type: 'a', aggregate_key: 'k', payload: { n: 0 } };
+  for (;;)
+    await transaction(client, async (tx) => {
+      await outbox.enqueue(tx, message);
+      if (!(await tx.query("SELECT FROM shop.outbox_lane WHERE state = 'L'")).rowCount) throw new Error('not leased');
+      client.connection.stream
+        .removeAllListeners('data')
+        .on('data', (data) => data.includes('COMMIT') && faults.kill());
+    }).catch(() => sleep(10));
 }
 
 async function main(options: BusOptions, journal: string, plan: Plan): Promise<void> {
@@ -59,10 +77,10 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
   const { maxAttempts, listener } = plan;
   if (listener) (process as NodeJS.EventEmitter).prependListener(listener[0], () => void reactions[listener[1]](bus));
   const consumer = { colonia: 'mail', tipos: ['a'], from: 'start' as const, leaseMs, maxAttempts };
+  const outbox = new Outbox({ schema: 'shop', origin: 'shop' });
   for (const part of plan.parts) {
     if (part === 'relay')
-      bus.startRelay({
-        schema: 'shop',
+      outbox.startRelay(bus, {
         handlers: Object.fromEntries((plan.destinations ?? ['mail']).map((name) => [name, handler])),
         leaseMs,
         maxAttempts,
@@ -76,6 +94,7 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
         batchHandler: (all, call) => Promise.all(all.map((one) => handler(one, call))),
       });
   }
+  if (plan.diesInCommit) await dieInCommit(outbox, options.store as string);
 }
 
 if (require.main === module)

@@ -43,7 +43,43 @@ test('a message costs two round trips beside its effect, one more with a result,
   assert.equal(await count(() => inbox.process(message, insert)), 3);
   assert.equal(await count(() => inbox.process(fresh(), () => 7)), 3);
   assert.equal(await count(() => new Inbox(pool, { ...NAMES, ordered: true }).process(first, ignore)), 2);
-  assert.equal(await count(() => transaction(pool, (tx) => outbox.enqueue(tx, ORDER))), 4);
+  assert.equal(await count(() => transaction(pool, (tx) => outbox.enqueue(tx, ORDER))), 2);
+  assert.equal(await count(() => transaction(pool, (tx) => tx.query('DELETE FROM effect'))), 3);
+});
+
+test("a transaction's first statement gets its own error, and begins the transaction however it is sent", async (t) => {
+  const { pool, stored } = await scene(t);
+  await assert.rejects(
+    transaction(pool, (tx) => assert.rejects(tx.query('SELECT 1 / $1::int', [0]), { code: '22012' })),
+    { code: 'TRANSACTION_ABORTED' },
+  );
+  const client = await pool.connect();
+  const bound = client.query.bind(client);
+  client.release();
+  const ways: ((tx: Pick<Pool, 'query'>) => Promise<unknown>)[] = [
+    insert,
+    (tx) => tx.query(`${INSERT}; SELECT`),
+    (tx) => tx.query({ name: 'named', text: INSERT }),
+    () => bound(INSERT),
+  ];
+  for (const way of ways)
+    await assert.rejects(
+      transaction(pool, (tx) => way(tx).then(() => assert.fail('undone'))),
+      /undone/,
+    );
+  assert.deepEqual(await stored(), [0, 0]);
+});
+
+test("only an inbox's transaction prepares the enqueue, and it is repeated even if it catches that statement's loss", async (t) => {
+  const { pool, store, inbox } = await scene(t);
+  const enqueues = "SELECT name FROM pg_prepared_statements WHERE statement LIKE '%outbox_enqueue(%'";
+  for (let i = 0; i < 3; i++) await transaction(pool, (tx) => outbox.enqueue(tx, ORDER));
+  assert.equal((await pool.query('SELECT FROM pg_prepared_statements')).rowCount, 0);
+  const catching = () => transaction(pool, (tx) => outbox.enqueue(tx, ORDER)).then(ignore, ignore);
+  await inbox.process(fresh(), catching);
+  await pool.query(`DEALLOCATE ${(await pool.query(enqueues)).rows[0].name}`);
+  await inbox.process(fresh(), catching);
+  assert.equal((await sql(store, 'SELECT FROM shop.outbox_message')).length, 5);
 });
 
 test("the isolation level applies, and a message's values stay out of the statement's text", async (t) => {

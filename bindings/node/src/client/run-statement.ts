@@ -74,7 +74,6 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   const [own, scope] = watch === undefined ? [adapterOf(tx).own, joinedScope(tx)] : [];
   const refused = own?.refusalOf?.(tx, scope !== undefined);
   if (refused !== undefined) [sql, call] = [ABORT, { values: [], refusal: refused }];
-  if (watch?.standby && sql.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
     inDialect(what, current, async (dialect) => {
       const checking = scope === undefined ? own?.check?.(tx) : undefined;
@@ -82,6 +81,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
       const first = await dialect.run(current, !current.mayBeClosed || watch !== undefined, sql, ready);
       const row = sql.complete ? await sql.complete(first, current, ready.values) : first;
       const refusal = sql.refusalOf?.(row);
+      if (watch && sql.alwaysWrites) watch.hasWritten = true;
       if (refusal === undefined) return row;
       await dialect.run(current, true, ABORT, { values: [], refusal }).catch(ignore);
       throw refusal;

@@ -1,7 +1,7 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
 import { guardConnection } from '../driver/pg/guard.js';
 import { connectionIn } from '../driver/pg/join.js';
-import { type PgPipeline, pipelines } from '../driver/pg/pipeline.js';
+import { PgPipeline, pipelines } from '../driver/pg/pipeline.js';
 import { databaseError, isDatabaseError } from '../foundation/database-errors.js';
 import { type TrilhaError, ignore, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
@@ -261,17 +261,18 @@ export async function runOutermost<R>(
   options: WatchedTransactionOptions,
   attempt?: Attempt,
 ): Promise<R> {
-  const { pipeline, level } = attempt ?? {};
+  const { pipeline = new PgPipeline(), level } = attempt ?? {};
   const client = behindRunner(db);
   const { join = true } = options;
   guardClient(client, join);
   if (dialectOf(client) === 'sqlite' || adapterOf(client).isSingle?.(client)) await awaitEndOfLeft(rootOf(client));
   const scope = new Scope(rootOf(client), join);
   scope.level = level;
-  if (pipeline !== undefined) pipelines.set(scope, pipeline);
+  pipelines.set(scope, pipeline);
   const standby = new StandbyWait();
-  const watch: Watch = (scope.watch = { ...newWatch(), standby, inbox: pipeline });
-  let lastCallback = 0;
+  const watch: Watch = (scope.watch = { ...newWatch(), inbox: attempt?.pipeline, mayLease: !level });
+  /** Undefined until the library may commit. */
+  let lastCallback: number | undefined;
   const watchedWork: Work = async (tx) => {
     const connection = (watch.connection = connectionOf(tx));
     let result: R;
@@ -286,20 +287,27 @@ export async function runOutermost<R>(
       while (watch.pending !== undefined) await watch.pending;
       watches.delete(connection.key);
     }
-    if (pipeline?.checksAtCommit) standby.listen(connection);
-    else lastCallback = await checkBeforeCommit(connection, watch);
+    if (watch.hasWritten) pipeline.endWith({});
+    standby.listen(connection);
+    lastCallback = pipeline.checksAtCommit ? 0 : await checkBeforeCommit(connection, watch);
     return result;
   };
-  const committed = await scope
-    .run(() => beginJoined(scope, db, watchedWork, { ...options, fresh: attempt !== undefined }))
-    .catch((error: unknown) => {
-      const refusal = pipeline?.refusal;
-      throw refusal ? withCause(refusal, watch) : error;
-    })
-    .finally(() => standby.stop());
-  standby.check();
+  let committed: unknown;
+  try {
+    committed = await scope.run(() =>
+      beginJoined(scope, db, watchedWork, { ...options, fresh: attempt !== undefined }),
+    );
+    standby.check();
+  } catch (error) {
+    watch.endLeases?.(lastCallback === undefined ? 'rolled back' : 'unknown');
+    const { refusal } = pipeline;
+    throw refusal ? withCause(refusal, watch) : error;
+  } finally {
+    standby.stop();
+  }
+  watch.endLeases?.('committed', pipeline.outcome?.lease);
   for (const wake of watch.wakes) wake();
-  for (const callback of survivingCallbacks(watch, pipeline?.outcome?.lastCallback ?? lastCallback)) {
+  for (const callback of survivingCallbacks(watch, pipeline.outcome?.lastCallback ?? lastCallback ?? 0)) {
     try {
       await completionOf(callback(), undefined);
     } catch (error) {

@@ -45,6 +45,8 @@ export interface Subject extends LimitedHandler {
   enqueuedAtMs?: number;
   /** Of an outbox message on PostgreSQL: the last argument of inbox_check_source. */
   source?: string;
+  /** This process has just enqueued the outbox message under a new id, and leased its lane with it. */
+  isSaved?: boolean;
 }
 
 /** What a handler threw, before any wrapper replaced it, or the error of its time limit. */
@@ -150,6 +152,11 @@ export class RunningDelivery implements Delivery {
   /** @internal Whether an earlier call of this message, or one at another destination, may be running. */
   get mayOverlap(): boolean {
     return this.attempt > 1 || this.#relayed?.failedBefore === true || this.#relayed?.elsewhere !== undefined;
+  }
+
+  /** @internal Whether no inbox can have this message yet. */
+  get isNew(): boolean {
+    return this.#relayed?.isSaved === true;
   }
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */

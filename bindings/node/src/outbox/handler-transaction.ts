@@ -14,9 +14,7 @@ import { type RunningDelivery, UNNAMED_HANDLER } from '../handlers/running-deliv
 import { catalogColumns } from '../races/catalog.js';
 import { ConflictQueue } from '../races/conflict-queue.js';
 import { type HandlerAttempt, HandlerLevel, READ_COMMITTED_ADVICE } from '../races/handler-level.js';
-import type { StandbyFunction } from '../transaction/standby.js';
 
-const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
 const READ_CATALOG = { postgres: `SELECT ${catalogColumns('core.lock_pattern')}` };
 const ALWAYS_LOSES = `; if a row changes during every call, give the handler ${READ_COMMITTED_ADVICE}`;
 
@@ -97,7 +95,7 @@ export function atomicHandler<D extends object, E>(
           level?.noteCatalog(await statement('the handler', tx as object, READ_CATALOG, { values: [] }));
         await (level ? level.start(run, readsCatalog ? async () => true : undefined) : run());
         await delivery.confirm((sql, values) =>
-          statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
+          statement('moving the cursor', tx as object, { postgres: sql }, { values }),
         );
       };
       return runTransaction(db, work, options, { level });

@@ -17,7 +17,6 @@ import { noteInboxHandler, refuseSharedConsumer } from '../relay/shared-consumer
 import { type Queries, type Values, noRows } from '../transaction/connection.js';
 import type { Statement } from '../transaction/dialects.js';
 import type { QueryFunction } from '../transaction/options.js';
-import { STANDBY_SETTINGS } from '../transaction/standby.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
 import { withinPoolShare } from './pool-share.js';
@@ -26,7 +25,7 @@ import {
   catalogAccept,
   checkingSource,
   inboxStatements,
-  isAccept,
+  isRepeated,
   lateRowColumns,
 } from './statements.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
@@ -240,7 +239,7 @@ export class Inbox<D extends object> {
       return await transactions.run(this.#db, this.#transaction, call, (level) => {
         // Reading the signal of a running delivery would discard its late result.
         if (delivery?.aborted) delivery.signal.throwIfAborted();
-        return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline(isAccept) }));
+        return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline(isRepeated) }));
       });
     } catch (error) {
       const wroteLast = last?.shortcut === 'writes last';
@@ -276,7 +275,7 @@ export class Inbox<D extends object> {
       if (isLacking && pipeline.isOpen && !level?.keepsLanes && !readsCatalog) {
         attempt.shortcut = 'writes last';
         const [take, values] = this.#withSource({ postgres: this.#lateRow.take }, message);
-        pipeline.endWith({ columns: take.postgres, values, writesRow: true });
+        pipeline.endWith({ column: take.postgres, values, writesRow: true });
         const handle = (): Promise<R> => runWork(this.#db, tx as object, run, this.#transaction);
         return { outcome: 'new', result: await (level ? level.start(handle) : handle()) };
       }
@@ -286,7 +285,7 @@ export class Inbox<D extends object> {
       const written = (): R | PromiseLike<R> => {
         attempt.shortcut = undefined;
         probes = waiting?.needsProbe === true;
-        pipeline.endWith({ columns: probes ? this.#lateRow.probe : STANDBY_SETTINGS });
+        pipeline.endWith({ column: probes ? this.#lateRow.probe : undefined });
         return run();
       };
       return await this.#accept(tx as object, message, written, { level, others, readsCatalog });
@@ -355,7 +354,7 @@ export class Inbox<D extends object> {
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
    * If it loses a race for a row, it runs again at once: up to 50 times, or five times if those took over 5 s together.
    * An effect that takes a lock needs an `isolationLevel`. Without one it is refused, and its messages wait.
-   * The inbox adds two round trips, or one for a message that has waited for a connection. Under a tracer that wraps
+   * The inbox adds two round trips, or one for a message that has waited for a connection or was just enqueued. Under a tracer that wraps
    * the query() of `pg`, it adds four.
    *
    * Together, such handlers leave one connection of a `pg` pool to the rest of the application. Further calls wait
@@ -368,7 +367,7 @@ export class Inbox<D extends object> {
       const call: Call = { transactions, waiting, type: envelope?.message_type, delivery: delivery as RunningDelivery };
       if (call.delivery?.mayOverlap === false && delivery.event_id === envelope?.message_id) {
         const [tenant, , id] = this.#values(envelope) as string[];
-        waiting?.add(call, tenant, id);
+        waiting?.add(call, tenant, id, call.delivery.isNew);
       }
       const run = async (tx: TransactionOf<D>): Promise<void> =>
         void (await completionOf(effect(tx, envelope, delivery), delivery));

@@ -1,6 +1,6 @@
 // A type of message, defined once. Its instances are ordinary OutboxMessages, which enqueue() and enqueueDelayed() take.
 import { isDeepStrictEqual } from 'node:util';
-import { majorOf } from '../foundation/dto.js';
+import { majorOf, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { refuseUnknownOptions } from '../foundation/options.js';
 import { snapshotPayload } from '../foundation/payload.js';
@@ -218,8 +218,8 @@ export function Message<Out extends object, In = Out, Type extends string = stri
       if (!isOwn(envelope.version))
         throw new DeliveryError(`${this.name} cannot read ${type} ${envelope.version}`, { outcome: 'no handler' });
       refuseSharedType(this);
-      const message = Object.create(this.prototype, Object.getOwnPropertyDescriptors(envelope)) as object;
-      return Object.assign(message, { payload: validated(type, schema, envelope.payload) });
+      const payload = validated(type, schema, envelope.payload);
+      return withToJson(Object.setPrototypeOf({ ...envelope, payload }, this.prototype) as object);
     }
   }
   bases.add(Base);

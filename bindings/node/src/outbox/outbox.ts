@@ -9,16 +9,18 @@ import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
 import { currentDelivery } from '../handlers/delivery.js';
 import type { RunningDelivery } from '../handlers/dispatcher.js';
-import { type Relay, type RelayOptions, outboxUrl } from '../relay/relay.js';
+import { type Relay, type RelayOptions, RunningRelay, outboxUrl } from '../relay/relay.js';
 import { Session } from '../session/session.js';
 import { type Connection, type Row, SynchronousRefusal, type Values } from '../transaction/connection.js';
 import type { Call, Statement } from '../transaction/dialects.js';
 import type { QueryFunction } from '../transaction/options.js';
-import { wakeAfterCommit } from '../transaction/watch.js';
+import { openScope } from '../transaction/scope.js';
+import { type Watch, watches } from '../transaction/watch.js';
 import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
+import { reserveLanes } from './leases.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Members, type Recorded, Recorder, recordOf } from './recorded.js';
-import { UUIDS, outboxStatements, withOtherTenants } from './statements.js';
+import { UUIDS, leasingEnqueue, outboxStatements, withOtherTenants } from './statements.js';
 
 export interface OutboxOptions {
   /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */
@@ -110,6 +112,7 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
+const [ID, TYPE] = [NAMES.indexOf('message_id'), NAMES.indexOf('message_type')];
 const KEY_CHARACTERS_MAX = 255;
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -174,6 +177,7 @@ export class Outbox {
   readonly #relays = new Set<Relay>();
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
   readonly #withoutTenant: ReturnType<typeof withOtherTenants>;
+  readonly #leasingEnqueue: Statement;
   #events: EventChecker | undefined;
   #record: ((values: Values, row: Row) => void) | undefined;
   /** @internal In a test, once a bus is attached. */
@@ -198,6 +202,7 @@ export class Outbox {
     this.#sql = outboxStatements(options.schema, NAMES);
     for (const sql of [this.#sql.enqueue, this.#sql.enqueueDelayed])
       sql.explain = (error, values) => this.#explain(error, values);
+    this.#leasingEnqueue = leasingEnqueue(this.#sql.enqueue);
     this.#withoutTenant = withOtherTenants(options.schema, this.#sql);
     this.#withoutTenant.enqueueDelayed.refusalOf = (row) => refusalOfKey('enqueueDelayed', row);
   }
@@ -387,7 +392,7 @@ export class Outbox {
       return Promise.reject(error);
     }
     const { dialect } = connection;
-    const watched = wakeAfterCommit(connection, this.#wake);
+    const watch = watches.get(connection.key);
     const refused = (error: unknown): Call => ({
       values: Array.from({ length: count }, () => null),
       refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
@@ -400,7 +405,11 @@ export class Outbox {
       } catch (error) {
         call = refused(error);
       }
-      const running = statement(what, tx, sql, call);
+      const mayLease = watch?.mayLease && sql === this.#sql.enqueue && dialect === 'postgres';
+      const leasing = mayLease && 'values' in call && !call.refusal ? this.#lease(tx, watch, call.values) : undefined;
+      if (watch) watch.mayLease = false;
+      if (!leasing) (watch ?? openScope()?.watch)?.wakes.add(this.#wake);
+      const running = leasing ?? statement(what, tx, sql, call);
       const record = type === undefined ? undefined : this.#record;
       return record === undefined ? running : running.then(async (row) => (record((await call).values, row), row));
     };
@@ -408,8 +417,20 @@ export class Outbox {
     const result = (span === undefined ? send() : sendInSpan(span, send, (row) => row.id as string))
       .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
       .then(resultOf);
-    if (watched) result.catch(() => undefined); // transaction() reports it
+    if (watch) result.catch(() => undefined); // transaction() reports it
     return result;
+  }
+
+  /** Sends the enqueue only if the relay has reserved a lane for it. An inbox may have a message whose id was given. */
+  #lease(tx: object, watch: Watch, values: Values): Promise<Row> | undefined {
+    const [relay, other] = this.#relays;
+    if (!(relay instanceof RunningRelay) || other || values[ID] !== null) return undefined;
+    const leases = reserveLanes(relay, watch, values[TYPE] as string, () => membersOf(values));
+    if (leases === undefined) return undefined;
+    return statement('enqueue', tx, this.#leasingEnqueue, { values: values.with(ID, leases.request) }).then((row) => {
+      if (!leases.read(row.lease as string)) watch.wakes.add(this.#wake);
+      return row;
+    });
   }
 
   async #runInMemory(
@@ -430,7 +451,7 @@ export class Outbox {
 
   #explain(error: TrilhaError, values: Values): TrilhaError {
     if (error.code !== 'NO_ROUTE') return error;
-    const type = String(values[NAMES.indexOf('message_type')]);
+    const type = String(values[TYPE]);
     return new TrilhaError({ ...error, message: `no route takes ${type}: ${this.onNoRoute(type)}` });
   }
 

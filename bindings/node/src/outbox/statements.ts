@@ -6,12 +6,11 @@ import { invalidArgument } from '../foundation/errors.js';
 import { catalogColumns } from '../races/catalog.js';
 import type { Statement } from '../transaction/dialects.js';
 import { endsWithMark } from '../transaction/sql-text.js';
-import { STANDBY_SETTINGS, type StandbyFunction } from '../transaction/standby.js';
 
 /** @internal */
 export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
 
-const standbyOf = (schema: string): StandbyFunction => ({ schema, name: 'outbox_require_standby' });
+const ENQUEUE = 'SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence';
 
 function checkSchema(schema: unknown): void {
   if (typeof schema !== 'string' || !/^[a-z_][a-z0-9_]{0,62}$/.test(schema))
@@ -39,30 +38,37 @@ export function outboxStatements(
     `(SELECT CAST(${value} AS TEXT) FROM ${schema}_outbox_delayed d ORDER BY d.id DESC LIMIT 1)`;
   return {
     enqueue: {
-      standby: standbyOf(schema),
-      postgres: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM "${schema}".outbox_enqueue(${casts.join(', ')}) e`,
+      alwaysWrites: true,
+      postgres: `${ENQUEUE} FROM "${schema}".outbox_enqueue(${casts.join(', ')}) e`,
       sqlite: `INSERT INTO ${view} (${names.join(', ')}) VALUES (${marks})
         RETURNING ${enqueued('message_id')} AS id, ${enqueued('aggregate_sequence')} AS sequence`,
     },
     enqueueDelayed: {
-      standby: standbyOf(schema),
+      alwaysWrites: true,
       postgres: `SELECT e.message_id::text AS id, (extract(epoch FROM e.due_at) * 1000)::text AS due, e.replaced::text AS replaced FROM "${schema}".outbox_enqueue_delayed(${delayed.join(', ')}) e`,
       sqlite: `INSERT INTO ${view}_delayed (${names.join(', ')}, due_at, delay_ms, delay_key) VALUES (${marks}, ?, CAST(? AS INTEGER), ?)
         RETURNING ${newest('d.message_id')} AS id, ${newest('d.due_us / 1000')} AS due, ${newest("iif(d.replacements > 0, 'true', 'false')")} AS replaced`,
     },
     cancelDelayed: {
-      standby: standbyOf(schema),
       postgres: `SELECT "${schema}".outbox_cancel_delayed($1::text, $2::text)::text AS cancelled`,
       sqlite: `DELETE FROM ${schema}_outbox_delayed WHERE tenant_id = ? AND delay_key = ? RETURNING 'true' AS cancelled`,
     },
   };
 }
 
+/** @internal The enqueue whose message id has further lines, which ask for leases. Its row has the answer in `lease`. */
+export function leasingEnqueue(enqueue: Statement): Statement {
+  const id = "pg_catalog.left(pg_catalog.set_config('trilha.lease', $9::text, true), 36)";
+  const columns = "$&, pg_catalog.current_setting('trilha.lease') AS lease";
+  return { ...enqueue, postgres: enqueue.postgres.replace('$9::text', () => id).replace(ENQUEUE, columns) };
+}
+
 const INBOX_KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
 const ACCEPT = 'SELECT a.outcome, a.result, ';
 
-/** @internal Whether it is an inbox's accept, to which no library has added values or comments that differ between calls. */
-export const isAccept = (text: string): boolean => text.startsWith(ACCEPT) && text.includes('$4') && endsWithMark(text);
+/** @internal Whether it is an accept or an enqueue, to which no library has added values or comments that differ between calls. */
+export const isRepeated = (text: string): boolean =>
+  (text.startsWith(ACCEPT) || text.startsWith(ENQUEUE)) && text.includes('$4') && endsWithMark(text);
 
 /** @internal The accept that also reads what a Catalog notes. */
 export function catalogAccept(schema: string, accept: Statement): Statement {
@@ -105,7 +111,7 @@ export function lateRowColumns(schema: string): Record<'take' | 'probe', string>
     take: `"${schema}".inbox_take(${INBOX_KEY})`,
     probe: `CASE WHEN pg_catalog.has_schema_privilege('${schema}', 'USAGE')
       THEN ${mayCall('inbox_take(text, text, uuid, text)')} AND ${mayCall('inbox_lacks(text[], text, uuid[])')}
-        AND pg_catalog.current_setting('transaction_isolation') <> 'serializable' END, ${STANDBY_SETTINGS}`,
+        AND pg_catalog.current_setting('transaction_isolation') <> 'serializable' END`,
   };
 }
 
@@ -124,7 +130,6 @@ export function inboxStatements(
     : [`inbox_accept(${INBOX_KEY})`, 'inbox_accept VALUES (?, ?, ?, ?)'];
   const answer = `${schema}_inbox_answer`;
   const accept = (call: string): Statement => ({
-    standby: standbyOf(schema),
     postgres: `${ACCEPT}pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${call} a`,
     sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
     sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
@@ -135,7 +140,6 @@ export function inboxStatements(
     accept: accept(postgres),
     acceptKeepingLanes: accept(postgres.replace('$1::text', keepingLanes)),
     finish: {
-      standby: standbyOf(schema),
       // Prisma cannot read a column of type void.
       postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${INBOX_KEY})`,
       sqlite: `INSERT INTO ${schema}_inbox_finish VALUES (?, ?, ?, ?) RETURNING 'done' AS done`,

@@ -12,7 +12,7 @@ export interface WaitingCall {
   tenant: string;
   /** In lower case. */
   id: string;
-  /** True once the inbox has said that it lacks the message. */
+  /** True once the inbox has said that it lacks the message, or if this process has just enqueued it. */
   isLacking: boolean;
 }
 
@@ -23,11 +23,13 @@ export class WaitingCalls {
   /** The inbox has the routines, and the handler's transactions may use them. */
   #isAllowed = false;
   #refusedUntil = -Infinity;
+  #getsNewMessages = false;
 
-  add(key: object, tenant: string, id: string): void {
-    const call = { tenant, id: id.toLowerCase(), isLacking: false };
+  add(key: object, tenant: string, id: string, isLacking: boolean): void {
+    const call = { tenant, id: id.toLowerCase(), isLacking };
     this.#all.set(key, call);
-    this.#unasked.add(call);
+    if (isLacking) this.#getsNewMessages = true;
+    else this.#unasked.add(call);
   }
 
   /** The call has its connection, or has failed. Returns whether it may write its row last, which is true once at most. */
@@ -41,7 +43,7 @@ export class WaitingCalls {
 
   /** Whether a transaction should find out if the routines are allowed. */
   get needsProbe(): boolean {
-    return !this.#isAllowed && this.#unasked.size > 0 && now() >= this.#refusedUntil;
+    return !this.#isAllowed && (this.#unasked.size > 0 || this.#getsNewMessages) && now() >= this.#refusedUntil;
   }
 
   allow(isAllowed: boolean): void {

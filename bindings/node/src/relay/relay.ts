@@ -1,10 +1,11 @@
 // The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
 import { type Payload, withToJson } from '../foundation/dto.js';
-import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { TrilhaError, ignore, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../foundation/options.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { now } from '../foundation/timers.js';
 import type { Delivery } from '../handlers/delivery.js';
-import { toJobJson } from '../session/native.js';
+import { type ReservationEnd, toJobJson } from '../session/native.js';
 import { refuseIgnoredValues } from '../session/option-values.js';
 import type { Session } from '../session/session.js';
 import { RunningWorker, type Worker } from '../session/worker.js';
@@ -13,7 +14,14 @@ import type { OutboxLane } from './outbox-records.js';
 import { noteOutbox } from './outboxes.js';
 import { type HandlerLimits, limitArguments, timeoutOf, typeHandlerOf } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
-import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
+import {
+  type Route,
+  installedRoutes,
+  storedRoutes,
+  takes,
+  warnOfMissingRoute,
+  warnOfUndeclaredRoutes,
+} from './routes.js';
 import { refuseSharedConsumers } from './shared-consumers.js';
 
 /** One outbox message on its way to one destination. */
@@ -137,6 +145,9 @@ export interface Relay extends Worker {
 /** @internal A member of a relay's options: the build that its heartbeat keeps live. */
 export const BUILD = Symbol('build');
 
+/** Until then, a new route's messages may wait for the relay's next poll. */
+const ROUTES_MEMORY_MS = 60_000;
+
 const LOCATION_OPTIONS: OptionNames<OutboxLocation> = { url: true, schema: true, lockTimeoutMs: true };
 const INSTALL_OPTIONS: OptionNames<InstallOutboxOptions> = { ...LOCATION_OPTIONS, routes: true };
 const RELAY_OPTIONS: OptionNames<RelayOptions> = {
@@ -233,6 +244,8 @@ export class RunningRelay extends RunningWorker implements Relay {
   readonly #location: OutboxLocation;
   readonly #destinations: string[];
   readonly #handlers: ReadonlyMap<string, OutboxHandler>;
+  #routes: Route[] = [];
+  #routesStaleAt = -Infinity;
 
   /** `others` are the bus's running workers. */
   constructor(session: Session, options: RelayOptions, others: RunningWorker[]) {
@@ -346,5 +359,22 @@ export class RunningRelay extends RunningWorker implements Relay {
 
   wake(): void {
     this.#session.wakeRelay(this.id);
+  }
+
+  /** Its destinations that get this type, by the routes as it last read them. It starts a read if that was long ago. */
+  destinationsOf(type: string): string[] {
+    if (now() >= this.#routesStaleAt) {
+      this.#routesStaleAt = now() + ROUTES_MEMORY_MS;
+      storedRoutes(this.#session, this.#location).then((routes) => (this.#routes = routes), ignore);
+    }
+    return this.#destinations.filter((own) => this.#routes.some(([pattern, to]) => to === own && takes(pattern, type)));
+  }
+
+  reserve(destination: string, messageId: string): string | undefined {
+    return this.#session.reserveLane(this.id, destination, messageId);
+  }
+
+  endReservation(...end: ReservationEnd): void {
+    this.#session.endReservation(this.id, end);
   }
 }

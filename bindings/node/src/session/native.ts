@@ -42,15 +42,24 @@ export type ItemSink = (
   elsewhere: string | undefined,
   enqueuedAtMs: number | undefined,
   source: string | undefined,
+  isSaved: true | undefined,
 ) => void;
+
+/** As trilha_async_end_reservation() takes them. */
+export type ReservationEnd = [
+  destination: string,
+  messageId: string,
+  report?: string,
+  message?: string,
+  mayBeLeased?: boolean,
+  committed?: boolean,
+];
 
 export interface Counts {
   publishes: number;
   deliveries: number;
   items: number;
-  refused: number;
   retrying: number;
-  resuming: number;
   lostFirst?: number;
   lostLast?: number;
 }
@@ -81,6 +90,8 @@ export interface Addon {
   setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
   setPassword(handle: Handle, request: number, answer: Arguments): Failure | undefined;
   wakeRelay(handle: Handle, id: number): void;
+  reserveLane(handle: Handle, id: number, destination: string, messageId: string): string | undefined;
+  endReservation(handle: Handle, id: number, ...end: ReservationEnd): void;
   stop(handle: Handle, id: number): Failure | undefined;
   begin(handle: Handle, delivery: number, timeoutMs: number): number | undefined;
   withdraw(handle: Handle, delivery: number): void;

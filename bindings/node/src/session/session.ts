@@ -35,6 +35,7 @@ import {
   type Handle,
   ItemKind,
   type ItemSink,
+  type ReservationEnd,
   MessageKind,
   check,
   completeAdvice,
@@ -552,6 +553,15 @@ export class Session implements Acknowledger {
     if (this.#open) this.#addon.wakeRelay(this.#handle, id);
   }
 
+  /** Returns the lease's owner and its milliseconds as two lines, unless the relay is busy. */
+  reserveLane(id: number, destination: string, messageId: string): string | undefined {
+    return this.#open ? this.#addon.reserveLane(this.#handle, id, destination, messageId) : undefined;
+  }
+
+  endReservation(id: number, end: ReservationEnd): void {
+    if (this.#open) this.#addon.endReservation(this.#handle, id, ...end);
+  }
+
   setHandlerTimeout(colonia: string | undefined, handlerTimeoutMs: number): void {
     if (this.hasLog) check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
   }
@@ -617,6 +627,7 @@ export class Session implements Acknowledger {
     elsewhere,
     enqueuedAtMs,
     source,
+    isSaved,
   ) => {
     switch (kind) {
       case ItemKind.Published:
@@ -629,6 +640,7 @@ export class Session implements Acknowledger {
         if (elsewhere !== undefined) subject.elsewhere = elsewhere.split('\n');
         if (enqueuedAtMs !== undefined) subject.enqueuedAtMs = enqueuedAtMs;
         if (source !== undefined) subject.source = source;
+        if (isSaved) subject.isSaved = true;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const inherits = receiver?.inheritsContext ?? !publishing?.hasTransaction;

@@ -3,14 +3,14 @@
 import { abortedError, databaseError, sqliteErrorOf } from '../foundation/database-errors.js';
 import { TrilhaError } from '../foundation/errors.js';
 import { type Connection, type Queries, type Row, type Values, notInTransaction } from './connection.js';
-import type { StandbyFunction, StandbyWait } from './standby.js';
+import { STANDBY_SETTINGS, WAL_RECORD } from './standby.js';
 
 /** @internal */
 export interface Statement {
   /** A SELECT without WHERE that returns one row. */
   postgres: string;
-  /** Absent if it writes nothing. */
-  standby?: StandbyFunction;
+  /** Each success writes WAL. */
+  alwaysWrites?: boolean;
   /** Returns at most one row. Absent: only PostgreSQL can do it. */
   sqlite?: string;
   /** Runs after `sqlite`. */
@@ -38,8 +38,9 @@ interface Dialect {
   addCallback(connection: Connection, number: number): Promise<number>;
   /** Fails if the transaction cannot commit. */
   refuseAborted(connection: Connection): Promise<unknown>;
-  /** Returns the last callback's number, and fails in an aborted transaction. `marked`: it had a callback or a failure. */
-  beforeCommit(connection: Connection, marked: boolean, standby?: StandbyWait, xid?: string): Promise<number>;
+  /** Returns the last callback's number, and fails in an aborted transaction. `marked`: it had a callback or a failure.
+   * If Trilha `commits` it, that will wait for a standby. */
+  beforeCommit(connection: Connection, marked: boolean, commits: boolean, xid?: string): Promise<number>;
 }
 
 const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
@@ -47,8 +48,9 @@ const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true
 const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
 const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
 
-/** @internal */
-export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid`;
+/** @internal `lease` is outbox_enqueue's answer to a request for leases, unless that was rolled back. */
+export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid,
+  pg_catalog.current_setting('trilha.lease', true) AS lease, ${STANDBY_SETTINGS}`;
 
 /** @internal After an effect's own ROLLBACK, a COMMIT succeeds with nothing to commit. `last` is LAST_STATEMENT's row. */
 export async function refuseRolledBack(connection: Pick<Queries, 'query'>, last: Row, xid?: string): Promise<void> {
@@ -78,10 +80,10 @@ const postgres: Dialect = {
     return Number((await connection.query(ADD_CALLBACK, [String(number)]))[0].mark);
   },
   refuseAborted: (connection) => connection.query(LAST_CALLBACK, []),
-  async beforeCommit(connection, _marked, standby, xid) {
-    const [last] = await connection.query(standby ? `${LAST_STATEMENT}, ${standby.column}` : LAST_STATEMENT, []);
+  async beforeCommit(connection, _marked, commits, xid) {
+    const [last] = await connection.query(commits ? LAST_STATEMENT : LAST_CALLBACK, []);
     await refuseRolledBack(connection, last, xid);
-    if (last.way) await standby?.start(connection, last.way);
+    if (last.readonly === 'off' && last.xid === null) await connection.execute(WAL_RECORD);
     return Number(last.mark);
   },
 };

@@ -2,8 +2,7 @@
 import { TrilhaError, ignore } from '../foundation/errors.js';
 import type { Connection } from './connection.js';
 import { inDialect } from './dialects.js';
-import { openScope, workingScope } from './scope.js';
-import type { StandbyWait } from './standby.js';
+import { workingScope } from './scope.js';
 
 /** @internal */
 export interface Watch {
@@ -15,8 +14,13 @@ export interface Watch {
   /** Run after the commit whatever savepoints were undone. */
   wakes: Set<() => void>;
   /** Only in a transaction that Trilha began. */
-  standby?: StandbyWait;
   connection?: Connection;
+  /** An enqueue has succeeded, so the commit waits for a standby by itself, also if a savepoint has undone it. */
+  hasWritten?: boolean;
+  /** Until the first enqueue of a transaction that Trilha began without a handler's snapshot. */
+  mayLease?: boolean;
+  /** Called at the transaction's end. `answer` is the `lease` of LAST_STATEMENT, if that was sent with COMMIT. */
+  endLeases?: (outcome: 'committed' | 'unknown' | 'rolled back', answer?: string | null) => void;
   /** Only in an inbox's own transaction: the id of the one that has its new row. */
   inbox?: { xid?: string };
 }
@@ -39,13 +43,6 @@ export function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
     });
   watch.pending = pending;
   return result;
-}
-
-/** @internal Returns false if transaction() did not begin it. Otherwise `wake` runs after the commit. */
-export function wakeAfterCommit(connection: Connection, wake: () => void): boolean {
-  const watch = watches.get(connection.key);
-  (watch ?? openScope()?.watch)?.wakes.add(wake);
-  return watch !== undefined;
 }
 
 /** @internal */
@@ -78,7 +75,7 @@ export async function checkBeforeCommit(connection: Connection, watch: Watch): P
   const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
   try {
     return await inDialect('the commit', connection, (dialect) =>
-      dialect.beforeCommit(connection, marked, watch.standby, watch.inbox?.xid),
+      dialect.beforeCommit(connection, marked, watch.connection !== undefined, watch.inbox?.xid),
     );
   } catch (error) {
     throw withCause(error as TrilhaError, watch);

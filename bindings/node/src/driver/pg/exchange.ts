@@ -55,6 +55,8 @@ export interface Step {
 /** One statement, which means the same in both of PostgreSQL's protocols. */
 const PLAIN = /^\s*(?:select|insert|update|delete|merge|with|savepoint|set|commit)\b[^;]*(?:;\s*)?$/i;
 
+const ownMethods = new WeakMap<object, boolean>();
+
 function queueOf(connection: PgConnection): unknown[] | undefined {
   const client = connection as unknown as PgClient;
   return client._queryQueue ?? client.queryQueue;
@@ -68,7 +70,9 @@ export function takesSteps(connection: PgConnection): boolean {
   const client = connection as unknown as PgClient;
   if (typeof client.constructor?.Query !== 'function' || typeof client.connection?.parse !== 'function') return false;
   if (!Array.isArray(queueOf(connection))) return false;
-  return Function.prototype.toString.call(withoutGuard(client.query)).includes('this._pulseQueryQueue(');
+  return ownMethods.getOrInsertComputed(withoutGuard(client.query), (query) =>
+    Function.prototype.toString.call(query).includes('this._pulseQueryQueue('),
+  );
 }
 
 /** @internal Whether steps can precede this call of query(). With a name, `pg` would take their parsing for the call's. */

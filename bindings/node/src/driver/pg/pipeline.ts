@@ -1,4 +1,4 @@
-// Saves two round trips of an inbox's transaction, below whichever library sends its statements through `pg`.
+// Saves two round trips of a transaction that Trilha began, below whichever library sends its statements through `pg`.
 //
 // 'unused' until the library's BEGIN, and for good on a connection that takes no steps.
 // 'open': BEGIN was answered here, and travels with the next statement. Trilha's last statement travels with COMMIT.
@@ -17,8 +17,7 @@ import { type Prepared, noteBackend, preparedOn, stopPreparing } from './prepare
 
 /** @internal The end of the transaction's last statement. */
 export interface Ending {
-  /** They make the commit wait for a standby. */
-  columns: string;
+  column?: string;
   values?: Values;
   /** It writes the inbox's row, so the work must not end the transaction in any other way. */
   writesRow?: boolean;
@@ -42,8 +41,8 @@ export const pipelines = new WeakMap<Scope, PgPipeline>();
 export class PgPipeline {
   /** The transaction that has the inbox's new row. */
   xid: string | undefined;
-  /** After the commit: the last callback that was not rolled back, and the first column of the ending. */
-  outcome: { lastCallback: number; column: string | null } | undefined;
+  /** After the commit: the last callback that was not rolled back, the answer about leases, and the ending's column. */
+  outcome: { lastCallback: number; lease: string | null; column: string | null } | undefined;
   /** Why the last statement or the COMMIT failed, as the driver reported it. */
   commitError: unknown;
   /** Its SQLSTATE, if the last statement failed, and so the server skipped the COMMIT. */
@@ -66,8 +65,8 @@ export class PgPipeline {
   #restoreQueue = ignore;
   #rollback: Promise<unknown> | undefined;
 
-  /** `isRepeated` tells the statements that are worth preparing. */
-  constructor(private readonly isRepeated: (text: string) => boolean) {}
+  /** `isRepeated` tells the statements that are worth preparing. Give it only if the transaction can run again. */
+  constructor(private readonly isRepeated?: (text: string) => boolean) {}
 
   /** `query` is the connection's own method. */
   attach(scope: Scope, connection: PgConnection, query: Send): void {
@@ -87,14 +86,11 @@ export class PgPipeline {
   }
 
   /**
-   * Call it if the transaction has written outside any savepoint, or if `ending` will. Only such a commit waits for a
-   * standby unaided. It has no effect unless the pipeline is open.
+   * Call it if the transaction has written, or if `ending` will. Only such a commit waits for a
+   * standby unaided. Only the first call counts, and only if the pipeline is open.
    */
   endWith(ending: Ending): void {
-    if (!this.isOpen) return;
-    this.#ending = ending;
-    if (this.#held.length > 0)
-      this.#restoreQueue = beforeQueuing(this.#connection, () => void (this.#sending || this.flush().catch(ignore)));
+    if (this.isOpen) this.#ending ??= ending;
   }
 
   /** False after a failed statement too: a library takes a failed COMMIT harder than failed work. */
@@ -123,7 +119,7 @@ export class PgPipeline {
     if (this.#ending && controls.some((control) => control?.verb === 'commit'))
       return await this.#commit(this.#ending, given);
     this.#lastFailed = true;
-    const result = await this.#run([], given, this.isRepeated(text) ? this.#prepared(text) : undefined);
+    const result = await this.#run([], given, this.isRepeated?.(text) ? this.#prepared(text) : undefined);
     this.#lastFailed = false;
     return result;
   };
@@ -155,6 +151,7 @@ export class PgPipeline {
     };
     noteWrapper(watching, query);
     this.#restoreQuery = replaceQuery(connection, watching);
+    this.#restoreQueue = beforeQueuing(connection, () => void (this.#sending || this.flush().catch(ignore)));
     this.#state = 'open';
   }
 
@@ -165,7 +162,6 @@ export class PgPipeline {
         'a handler must not end its transaction, so nothing was stored: use a savepoint, or throw',
       ));
     this.#scope.level?.admit(text);
-    this.flush().catch(ignore);
   }
 
   /** The server answers in order, so another statement shows whether BEGIN has run. */
@@ -181,7 +177,7 @@ export class PgPipeline {
   }
 
   #prepared(text: string): Prepared | undefined {
-    return preparedOn(this.#scope.root as object, this.#connection, text);
+    return this.isRepeated && preparedOn(this.#scope.root as object, this.#connection, text);
   }
 
   async #run(steps: Step[], given: unknown[], prepared?: Prepared): Promise<unknown> {
@@ -197,23 +193,24 @@ export class PgPipeline {
       if (lacksAnswer(held)) this.#unanswered = { held, error: error as Error };
       if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps[0]?.prepared)?.exists) {
         this.lostStatement = true;
+        this.#scope.doom ??= error as Error; // the work may catch it
         stopPreparing(this.#scope.root as object);
       }
       throw error;
     }
   }
 
-  async #commit({ columns, values }: Ending, given: unknown[]): Promise<unknown> {
+  async #commit({ column: own = 'NULL', values }: Ending, given: unknown[]): Promise<unknown> {
     this.detach();
-    const text = markOwn(`${LAST_STATEMENT}, pg_catalog.pg_backend_pid() AS pid, ${columns}`);
+    const text = markOwn(`${LAST_STATEMENT}, pg_catalog.pg_backend_pid() AS pid, ${own}`);
     const last: Step = { text, values, prepared: this.#prepared(text) };
     try {
       const result = await this.#run([last], given);
-      const [mark, xid, pid, column] = last.row as Values;
+      const [mark, xid, lease, , pid, column] = last.row as Values;
       noteBackend(this.#connection, pid);
       const query = async (...call: unknown[]): Promise<Row[]> => ((await this.#send(...call)) as { rows: Row[] }).rows;
       await refuseRolledBack({ query }, { xid }, this.xid);
-      this.outcome = { lastCallback: Number(mark), column };
+      this.outcome = { lastCallback: Number(mark), lease, column };
       return result;
     } catch (error) {
       this.commitError = error;

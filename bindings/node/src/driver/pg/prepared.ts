@@ -1,4 +1,4 @@
-// The inbox's prepared statements on each connection of `pg`.
+// The prepared statements of inboxes' transactions, on each connection of `pg`.
 import { createHash } from 'node:crypto';
 import type { PgConnection } from './lease.js';
 
