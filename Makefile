@@ -167,7 +167,7 @@ requests: ## a million requests of the API on each store: the server's memory st
 	@bench/record bench/results/serve_memory.json bench/serve build-bench/trilha build-bench/bench/serve_direct --memory 1000000
 
 # The pages show what was measured last; $(1): what is summed up at the end.
-SHOWN = status=$$?; bench/figures docs/performance.md bench/README.md bench/dotnet/README.md README.md LEIA-ME.md && bench/plots && bench/summary $(1) && exit $$status
+SHOWN = status=$$?; bench/figures docs/performance.md bench/README.md bench/dotnet/README.md bench/nestjs/README.md README.md LEIA-ME.md && bench/plots && bench/summary $(1) && exit $$status
 
 bench: ## run the benchmarks (at most 20 minutes; T=NAME: one)
 	@if command -v npm >/dev/null; then tools/install-tools node && { test -d bench/peers/node_modules || npm ci --prefix bench/peers --ignore-scripts --no-audit --no-fund; }; \
@@ -194,7 +194,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers consumers webhooks dotnet dotnet_instructions sqlite_bindings))
+	  $(call SHOWN,$(if $(T),$(T),peers consumers webhooks dotnet dotnet_instructions nestjs sqlite_bindings))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)

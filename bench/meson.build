@@ -68,6 +68,8 @@ if host_machine.system() == 'linux'
   if fs.is_dir(node_headers)
     benchmark('sqlite_bindings', record, timeout : 900, depends : [exe_trilha, libs_trilha.get_shared_lib(), node_addon], suite : 'peers',
       args : [results / 'sqlite_bindings.json', files('sqlite/run'), meson.project_build_root()])
+    benchmark('nestjs', record, timeout : 1800, depends : [bench_hosted, node_addon], suite : 'peers',
+      args : [results / 'nestjs.json', files('nestjs/run'), meson.project_build_root(), '--release', 'last'])
   endif
   if fs.is_dir(node_headers) and fs.is_dir('peers' / 'node_modules')
     benchmark('hosted', record, timeout : 900, depends : [bench_hosted, node_addon],

@@ -74,20 +74,25 @@ export async function install() {
  * @property {() => void} slowDown Turns the delays on, after the set-up.
  */
 
-/** @type {<R>(stretch: number, work: (db: Database) => Promise<R>) => Promise<R>} */
-export async function withDatabase(stretch, work) {
+/** A copy of template1, with a direct connection. @type {() => Promise<{url: string, sql: import('pg').Client, drop: () => Promise<void>}>} */
+export async function createDatabase() {
   const name = `bench_${randomUUID().slice(0, 8)}`, url = Object.assign(new URL(SERVER), { pathname: name }).href;
   await execute(SERVER, `CREATE DATABASE ${name} STRATEGY FILE_COPY`);
-  const sql = new Client(url), links = [await openLink(url), await openLink(url)];
+  const sql = new Client(url);
   await sql.connect();
+  return { url, sql, drop: () => sql.end().then(() => execute(SERVER, `DROP DATABASE ${name}`)) };
+}
+
+/** @type {<R>(stretch: number, work: (db: Database) => Promise<R>) => Promise<R>} */
+export async function withDatabase(stretch, work) {
+  const { url, sql, drop } = await createDatabase(), links = [await openLink(url), await openLink(url)];
   function slowDown() {
     for (const link of links) link.trips.delay(ROUND_TRIP_MS * stretch);
     flushes.delay(COMMIT_MS * stretch);
   }
   const result = await work({ sql, worker: links[0], application: links[1], slowDown });
   flushes.delay(0);
-  await sql.end();
-  await execute(SERVER, `DROP DATABASE ${name}`);
+  await drop();
   for (const link of links) link.close();
   return result;
 }

@@ -76,7 +76,7 @@ def test_every_page_that_the_program_or_a_package_prints_exists():
 
 
 def test_the_pages_with_figures_show_the_stored_results():
-    for page in ("docs/performance.md", "bench/README.md", "bench/dotnet/README.md", "README.md", "LEIA-ME.md"):
+    for page in ("docs/performance.md", "bench/README.md", "bench/dotnet/README.md", "bench/nestjs/README.md", "README.md", "LEIA-ME.md"):
         done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / page], stderr=subprocess.PIPE, text=True, check=False)
         assert done.returncode == 0, done.stderr
 
