@@ -1,6 +1,7 @@
 """The servers and the applications of the .NET benchmark."""
 import contextlib
 import ctypes
+import json
 import mmap
 import os
 import pathlib
@@ -44,6 +45,16 @@ def read_number(process: subprocess.Popen[bytes]) -> float:
     return float(process.stdout.readline())
 
 
+def program(build: pathlib.Path, project: str, release: str | None = None) -> pathlib.Path:
+    return build / (f"dotnet-bench-{release}" if release else "dotnet-bench") / f"bin/{project}/release/{project}.dll"
+
+
+def package_version(build: pathlib.Path, library: str, package: str) -> str:
+    """The version that the library's application was built with."""
+    names: dict[str, object] = json.loads(program(build, PROJECTS[library]).with_suffix(".deps.json").read_text())["libraries"]
+    return next(name.partition("/")[2] for name in names if name.startswith(f"{package}/"))
+
+
 class Gauge(ctypes.Structure):
     """The other side is bench/hosted/gauge.h."""
     _fields_ = (("delay_us", ctypes.c_int64), ("count", ctypes.c_int64))
@@ -73,7 +84,7 @@ class Server(contextlib.ExitStack):
 
 
 class Side(contextlib.ExitStack):
-    """One library's application, with its own database and, on the hosted profile, its own proxy."""
+    """One library's application, with its own database and, on the hosted profile, its own proxy. The library "Trilha 0.8.0" is that release."""
 
     def __init__(self, server: Server, library: str, mode: str = "default", modules: int = 1) -> None:
         super().__init__()
@@ -98,9 +109,10 @@ class Side(contextlib.ExitStack):
         return process
 
     def start(self, variables: dict[str, str]) -> None:
-        project = PROJECTS[self.library]
+        release = self.library.removeprefix("Trilha ") if self.library not in PROJECTS else None
+        application = program(self.server.build, PROJECTS["Trilha" if release else self.library], release)
         observer = f"{self.login};Port={self.server.url.port};Application Name=observer"
-        self.process = self.spawn([self.server.dotnet, self.server.build / f"dotnet-bench/bin/{project}/release/{project}.dll"],
+        self.process = self.spawn([self.server.dotnet, application],
                                   variables | {"BENCH_DATABASE": self.login, "BENCH_OBSERVER": observer, "BENCH_MODE": self.mode,
                                                "BENCH_MODULES": str(self.modules)})
 

@@ -56,6 +56,7 @@ public abstract class Side
                         ["text", var bytes] => Task.FromResult(SetText(int.Parse(bytes))),
                         ["spread", var count, var accounts] => SpreadAsync(int.Parse(count), int.Parse(accounts)),
                         ["release"] => Task.FromResult(Release()),
+                        ["allocated"] => Task.FromResult<double>(GC.GetTotalAllocatedBytes(precise: true)),
                         ["drain"] => DrainAsync(),
                         ["latency"] => LatencyAsync(),
                         ["request"] => RequestAsync(),
