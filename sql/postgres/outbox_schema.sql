@@ -894,8 +894,7 @@ CREATE FUNCTION billing.outbox_renumber_undo() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE PROCEDURE billing.outbox_report_transaction()
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp';
+    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_require_rows() RETURNS void
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_require_standby() RETURNS boolean

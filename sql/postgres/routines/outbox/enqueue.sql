@@ -280,18 +280,20 @@ $$;
 -- id, whether a synchronous standby is configured, whether the caller may lease its lanes, and whether it may call
 -- outbox_save (each t or f). The server sends INFO at once, whatever client_min_messages says. No locks.
 CREATE OR REPLACE PROCEDURE {{p}}outbox_report_transaction()
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    may_save constant boolean := has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, '
-        'uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)'::regprocedure, 'EXECUTE');
+    LANGUAGE plpgsql AS $$
 BEGIN
     RAISE INFO SQLSTATE 'TL900'
-        USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
-            pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
-            may_save
-                AND has_function_privilege('{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure,
-                    'EXECUTE'),
-            may_save);
+        USING MESSAGE = pg_catalog.concat_ws(' ', pg_catalog.pg_current_xact_id(),
+            extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_backend_pid(),
+            pg_catalog.textne(pg_catalog.current_setting('synchronous_standby_names'), ''),
+            CASE
+                WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, '
+                    'uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)'::pg_catalog.regprocedure,
+                    'EXECUTE') THEN 'f f'
+                WHEN pg_catalog.has_function_privilege(
+                    '{{p}}outbox_saved_lease(text, uuid, text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
+                ELSE 'f t'
+            END);
 END
 $$;
 
