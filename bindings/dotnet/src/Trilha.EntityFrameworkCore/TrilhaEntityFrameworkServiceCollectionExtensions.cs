@@ -37,18 +37,16 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         if (services.Any(service => service.ServiceType == typeof(ContextLink)))
             return services;
-        services.AddSingleton<ProviderName>().AddScoped<ContextLink>();
+        services.AddSingleton<ServiceFacts>().AddScoped<ContextLink>();
         services.Decorate<IInterceptors>(
-            (inner, provider) =>
-                new SaveInterceptor(
-                    new LockInterceptor.AddedLast(inner, provider),
-                    Link(provider),
-                    provider.GetRequiredService<IDbContextOptions>()
-                )
+            (inner, provider) => new SaveInterceptor(new LockInterceptor.AddedLast(inner, provider), Link(provider))
         );
         // First, so that it still sees the entities of a context that returns to its pool.
         services.Insert(0, ServiceDescriptor.Scoped<IResettableService>(Link));
-        services.Decorate<IDatabase>((inner, provider) => new OutboxDatabase(inner, Link(provider)));
+        services.Decorate<IDatabase>(
+            (inner, provider) => new OutboxDatabase(inner, Link(provider)),
+            provider => new LazyQueryCompilation(provider)
+        );
         OutboxChangeTracker.Register(services);
         if (!services.Any(service => service.ServiceType == typeof(IRelationalConnection)))
         {
@@ -61,7 +59,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
             );
         }
 
-        services.AddScoped<IInterceptor, CommandInterceptor>().AddScoped<IInterceptor, ConflictInterceptor>();
+        services.AddScoped<IInterceptor, CommandInterceptor>();
         services.Decorate<IRelationalDatabaseFacadeDependencies>(
             (inner, provider) => new WatchedFacade(inner, Link(provider))
         );
@@ -85,7 +83,8 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
 
     private static IServiceCollection Decorate<TService>(
         this IServiceCollection services,
-        Func<TService, IServiceProvider, TService> wrap
+        Func<TService, IServiceProvider, TService> wrap,
+        Func<IServiceProvider, IServiceProvider>? servicesOfInner = null
     )
         where TService : class
     {
@@ -100,7 +99,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
                 wrap(
                     (TService)(
                         inner.ImplementationInstance
-                        ?? construct?.Invoke(provider, null)
+                        ?? construct?.Invoke(servicesOfInner?.Invoke(provider) ?? provider, null)
                         ?? inner.ImplementationFactory!(provider)
                     ),
                     provider

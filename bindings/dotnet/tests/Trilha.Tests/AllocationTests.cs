@@ -1,4 +1,5 @@
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Query;
 using Xunit.Abstractions;
 
 namespace Trilha.Tests;
@@ -51,6 +52,26 @@ public class AllocationTests(ITestOutputHelper output)
         }
     }
 
+    [Fact, Trait("Tier", "core")]
+    public async Task Only_a_context_that_compiles_a_query_builds_the_translators()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Options = options => options.ReplaceService<IMethodCallTranslatorProvider, CountedTranslators>(),
+        };
+        Assert.Empty(app.Db().Orders.ToList());
+        var built = CountedTranslators.Built;
+
+        var db = app.Db();
+        db.Add(Order.Approved("a"));
+        db.SaveChanges();
+        Assert.Single(db.Orders.ToList());
+        Assert.Equal(built, CountedTranslators.Built);
+
+        Assert.Equal(1, db.Orders.Count());
+        Assert.Equal(built + 1, CountedTranslators.Built);
+    }
+
     private static long BytesForEachEntity(PurchasingDb db, bool inTransaction)
     {
         var changed = db.Add(new Order()).Entity;
@@ -78,6 +99,14 @@ public class AllocationTests(ITestOutputHelper output)
             transaction?.Commit();
             return GC.GetAllocatedBytesForCurrentThread() - before;
         }
+    }
+
+    private sealed class CountedTranslators : RelationalMethodCallTranslatorProvider
+    {
+        public CountedTranslators(RelationalMethodCallTranslatorProviderDependencies dependencies)
+            : base(dependencies) => Built++;
+
+        public static int Built { get; private set; }
     }
 
     private sealed class Idle : SaveChangesInterceptor;

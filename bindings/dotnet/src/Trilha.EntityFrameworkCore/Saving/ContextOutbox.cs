@@ -255,9 +255,6 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         AmbientTransaction?.Rollback(error);
     }
 
-    /// <summary>Has the commit of this transaction verified even if it gets no message.</summary>
-    public void Involve(TransactionRecord record) => record.Involve(producer, enqueues: false);
-
     // EF Core only logs a failure to release or roll back its savepoint. It would then reconnect, and commit each later save by itself.
     private async Task<int> SaveRowsAloneAsync(Func<Task<int>> saveRows)
     {
@@ -303,7 +300,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             if (request.WasRefusedWith(error))
             {
                 // An older backup was restored, or the role has changed. No mapper has run yet.
-                TransactionReport.NoteOffer(Connection.DbConnection, Module.Schema, isOffered: false);
+                SaveRoutines.Of(Connection.DbConnection, Module.Schema).OffersReport = false;
                 producer.Host.Logger.SaveRepeatedWithoutReport(Module.Schema);
             }
             else
@@ -350,8 +347,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         var (batch, saveRows, async, cancellationToken) = save;
         var (record, session) = (Record, NewSession(async, cancellationToken));
-        if (record is not null)
-            Involve(record);
+        record?.Involve(producer, enqueues: false);
         // Npgsql sends Save with the next command, but breaks the connection if the transaction is aborted. Only a managed one keeps EF Core from reconnecting then.
         if (record is { IsManaged: true, Transaction.SupportsSavepoints: true })
             record.Transaction.Save(Dialect.Savepoint);

@@ -18,7 +18,7 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
     /// <summary>Returns null where the messages need a round trip of their own.</summary>
     public static ReportRequest? TryCreate(DbContext context, Producer producer, DbConnection connection)
     {
-        if (!TransactionReport.IsOffered(connection, producer.Module.Schema))
+        if (!SaveRoutines.Of(connection, producer.Module.Schema).OffersReport)
             return null;
         // The tests' recorder must get each message under its aggregate's lock, and before a relay can deliver it.
         if (producer.Host.Recorder is not null)

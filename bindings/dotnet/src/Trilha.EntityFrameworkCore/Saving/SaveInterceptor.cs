@@ -4,16 +4,9 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 namespace Trilha;
 
 /// <summary>Reports the start and end of a save. It wraps all other interceptors, because EF Core does not report a save that one of them fails.</summary>
-internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, IDbContextOptions options)
-    : IInterceptors,
-        ISaveChangesInterceptor
+internal sealed class SaveInterceptor(IInterceptors others, ContextLink link) : IInterceptors, ISaveChangesInterceptor
 {
     private ISaveChangesInterceptor Next => field ??= others.Aggregate<ISaveChangesInterceptor>() ?? new None();
-
-    private bool ApplicationHasAny =>
-        options
-            .FindExtension<CoreOptionsExtension>()
-            ?.Interceptors?.Any(interceptor => interceptor is ISaveChangesInterceptor) == true;
 
     public TInterceptor? Aggregate<TInterceptor>()
         where TInterceptor : class, IInterceptor =>
@@ -25,7 +18,7 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
     {
         try
         {
-            link.Outbox?.BeginSave(ApplicationHasAny);
+            Begin();
             return Intercepted(Next.SavingChanges(eventData, result));
         }
         catch
@@ -43,7 +36,7 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
     {
         try
         {
-            link.Outbox?.BeginSave(ApplicationHasAny);
+            Begin();
             return Intercepted(
                 await Next.SavingChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false)
             );
@@ -82,13 +75,13 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
     public InterceptionResult ThrowingConcurrencyException(
         ConcurrencyExceptionEventData eventData,
         InterceptionResult result
-    ) => Next.ThrowingConcurrencyException(eventData, result);
+    ) => Conflicted(eventData).ThrowingConcurrencyException(eventData, result);
 
     public ValueTask<InterceptionResult> ThrowingConcurrencyExceptionAsync(
         ConcurrencyExceptionEventData eventData,
         InterceptionResult result,
         CancellationToken cancellationToken = default
-    ) => Next.ThrowingConcurrencyExceptionAsync(eventData, result, cancellationToken);
+    ) => Conflicted(eventData).ThrowingConcurrencyExceptionAsync(eventData, result, cancellationToken);
 
     public int SavedChanges(SaveChangesCompletedEventData eventData, int result)
     {
@@ -106,6 +99,19 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
         if (link.Outbox is { } outbox)
             await outbox.EndSaveAsync(async: true, cancellationToken).ConfigureAwait(false);
         return await Next.SavedChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false);
+    }
+
+    private void Begin()
+    {
+        var own = Next is None ? null : link.Options.FindExtension<CoreOptionsExtension>()?.Interceptors;
+        link.Outbox?.BeginSave(hasInterceptors: own?.Any(each => each is ISaveChangesInterceptor) == true);
+        link.HasSaved = link.Provider != ContextLink.InMemory;
+    }
+
+    private ISaveChangesInterceptor Conflicted(ConcurrencyExceptionEventData eventData)
+    {
+        SaveConflicts.Report(link, eventData);
+        return Next;
     }
 
     // An interceptor may reset entities too, as for a soft delete.

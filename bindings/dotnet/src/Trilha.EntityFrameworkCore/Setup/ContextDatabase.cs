@@ -82,7 +82,6 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     }
 
     public Task InTransactionAsync(
-        ModuleDefinition module,
         IServiceProvider scope,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken

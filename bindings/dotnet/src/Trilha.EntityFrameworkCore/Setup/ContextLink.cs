@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 namespace Trilha;
 
 /// <summary>Connects one context to its module and host. It resolves EF Core's services late, because many of them depend on it.</summary>
-internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options, ProviderName providerName)
+internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options, ServiceFacts facts)
     : IResettableService,
         IUsedContext,
         IDisposable
@@ -22,13 +22,14 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     private static readonly ConditionalWeakTable<IDbContextOptions, TrilhaHost> HostsWithoutServices = [];
     private static readonly ServiceProvider NoServices = new ServiceCollection().BuildServiceProvider();
 
-    private readonly HashSet<Type> decorated = [];
     private Delivery? usedIn;
 
     // The pool's lease in which code took the connection. In lease 0, a constructor may have kept it for all later ones.
     private int? connectionTakenIn;
 
     public DbContext Context => current.Context;
+
+    public IDbContextOptions Options => options;
 
     object IUsedContext.Instance => Context;
 
@@ -53,7 +54,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     /// <summary>Set once its handler has returned without awaiting it.</summary>
     public bool IsStopped { get; private set; }
 
-    public string? Provider => providerName.Value;
+    public string? Provider => facts.Provider;
 
     /// <summary>Null for a context that only shares an internal service provider with one that has Trilha.</summary>
     public ModuleDefinition? Module { get; } = options.FindExtension<TrilhaOptionsExtension>()?.Module;
@@ -116,18 +117,20 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
                 : $"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."
         );
 
-    /// <summary>Each of Trilha's decorators calls this, so that it is known to be in use even when another library wraps it.</summary>
+    /// <summary>Each of Trilha's decorators calls this.</summary>
     public ContextLink Decorating<TService>()
     {
-        decorated.Add(typeof(TService));
+        facts.Decorated.GetOrAdd(typeof(TService), true);
         return this;
     }
 
     public void RequireDecorated<TService>()
         where TService : class
     {
+        if (facts.Decorated.ContainsKey(typeof(TService)))
+            return;
         var service = Context.GetService<TService>();
-        if (service is OutboxTransactionFactory || decorated.Contains(typeof(TService)))
+        if (service is OutboxTransactionFactory || facts.Decorated.ContainsKey(typeof(TService)))
             return;
         throw new InvalidOperationException(
             $"{service.GetType().FullName} has replaced EF Core's {typeof(TService).Name}, which Trilha needs. Remove that ReplaceService call from this context."

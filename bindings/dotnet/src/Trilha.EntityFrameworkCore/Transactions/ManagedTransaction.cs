@@ -1,5 +1,5 @@
-using System.Data;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 
@@ -35,26 +35,29 @@ internal static class ManagedTransaction
             return;
         }
 
-        var strategy = outbox.Context.Database.CreateExecutionStrategy();
+        // The facade would build the services of migrations too.
+        var strategy = outbox.Context.GetService<IExecutionStrategyFactory>().Create();
         var checkpoint = retry && strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
-        var level = retry ? outbox.Module.IsolationLevel : Delivery.Current!.Level;
-        if (!retry)
-            strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
-        var due = await strategy
-            .ExecuteAsync(token => AttemptAsync(outbox, level, !retry, checkpoint, work, token), cancellationToken)
-            .ConfigureAwait(false);
+        var due = await (
+            retry
+                ? strategy.ExecuteAsync(token => AttemptAsync(outbox, null, checkpoint, work, token), cancellationToken)
+                : AttemptAsync(outbox, new(outbox.Context, strategy.RetriesOnFailure), null, work, cancellationToken)
+        ).ConfigureAwait(false);
         await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
     }
 
     private static async Task<IReadOnlyList<PostCommitEvent>> AttemptAsync(
         ContextOutbox outbox,
-        IsolationLevel level,
-        bool isDelivery,
+        SingleAttempt? ofDelivery,
         TrackerCheckpoint? checkpoint,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken
     )
     {
+        cancellationToken.ThrowIfCancellationRequested();
+        var isDelivery = ofDelivery is not null;
+        var level = isDelivery ? Delivery.Current!.Level : outbox.Module.IsolationLevel;
+        ofDelivery?.Begin();
         checkpoint?.BeginAttempt();
         OutboxTransaction transaction;
         using (var writer = outbox.JoinWriters())
@@ -70,7 +73,7 @@ internal static class ManagedTransaction
         // An interceptor has got the transaction, and may have set a role in it.
         transaction.Record.IsPrivate =
             isDelivery && !transaction.Record.HasInterceptor && !transaction.Record.SharesConnection;
-        outbox.Involve(transaction.Record);
+        transaction.Record.Involve(outbox.Pending.Producer, enqueues: false);
         try
         {
             await work(transaction.Record).ConfigureAwait(false);
@@ -166,6 +169,9 @@ internal static class ManagedTransaction
     {
         // EF Core buffers results for a strategy that retries, and code that runs one query inside another depends on that.
         public override bool RetriesOnFailure => buffersQueries;
+
+        /// <summary>It runs for the rest of the calling asynchronous method.</summary>
+        public void Begin() => Current ??= this;
 
         protected override bool ShouldRetryOn(Exception exception) => false;
     }

@@ -29,6 +29,7 @@ internal sealed class Delivery(
     private Exception? failure;
     private HandlerSnapshot? snapshot;
     private LockPattern? locks;
+    private IsolationLevel? namedLevel;
     private bool ended;
     private Type? runningHandler;
     private (Exception Error, int Version)? staleRow;
@@ -69,8 +70,8 @@ internal sealed class Delivery(
         init;
     }
 
-    private IsolationLevel NamedLevel { get; } =
-        HandlerLevels.NamedBy(destination.HandlersOf(context), destination.Module);
+    private IsolationLevel NamedLevel =>
+        namedLevel ??= HandlerLevels.NamedBy(destination.HandlersOf(context), destination.Module);
 
     private InboxEntry Inbox => field ??= new(destination, context, Lookahead);
 
@@ -137,9 +138,7 @@ internal sealed class Delivery(
         var producer = host.Modules.FirstOrDefault(module => module.StoredName == context.Origin) ?? Module;
         context.Json = producer.Json;
         context.DeclaredType = producer
-            .Messages.Values.FirstOrDefault(message =>
-                message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version)
-            )
+            .Messages.Values.FirstOrDefault(message => message.Name == context.Name && message.Major == context.Major)
             ?.Type;
         var startedAt = Stopwatch.GetTimestamp();
         var tries = 0;
@@ -190,7 +189,7 @@ internal sealed class Delivery(
         context.Scope = scope.ServiceProvider;
         try
         {
-            await RunMiddlewareAsync(0).ConfigureAwait(false);
+            await RunFromAsync(0).ConfigureAwait(false);
             return true;
         }
         catch (Exception) when (HandlerLevels.IsRefusal(failure))
@@ -276,13 +275,13 @@ internal sealed class Delivery(
         return activity;
     }
 
+    private Task RunFromAsync(int index) =>
+        index < Module.Middleware.Count ? RunMiddlewareAsync(index)
+        : destination.Transport is { } transport ? SendAsync(transport)
+        : HandleAsync();
+
     private async Task RunMiddlewareAsync(int index)
     {
-        if (index == Module.Middleware.Count)
-        {
-            await (destination.Transport is { } transport ? SendAsync(transport) : HandleAsync()).ConfigureAwait(false);
-            return;
-        }
         var type = Module.Middleware[index];
         Task? rest = null;
         await ((IMessageMiddleware)context.Services.GetRequiredService(type))
@@ -297,7 +296,7 @@ internal sealed class Delivery(
 
         Task Next() =>
             rest is null
-                ? rest = RunMiddlewareAsync(index + 1)
+                ? rest = RunFromAsync(index + 1)
                 : throw new InvalidOperationException(
                     $"{type.Name} called next() twice. The relay retries, with a new scope."
                 );
@@ -321,21 +320,7 @@ internal sealed class Delivery(
         {
             try
             {
-                await Module
-                    .Database.InTransactionAsync(
-                        Module,
-                        context.Services,
-                        async record =>
-                        {
-                            outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
-                            if (record is not null && context.Elsewhere.Length > 0 && outcome is ("new" or "duplicate"))
-                                await RecordDebtsAsync(record, outcome == "new").ConfigureAwait(false);
-                            if (outcome == "new")
-                                await RunHandlersAsync(record).ConfigureAwait(false);
-                        },
-                        Abandoned
-                    )
-                    .ConfigureAwait(false);
+                await Module.Database.InTransactionAsync(context.Services, WorkAsync, Abandoned).ConfigureAwait(false);
             }
             catch (Exception error) when (Inbox.MayLackRow)
             {
@@ -376,6 +361,15 @@ internal sealed class Delivery(
                 "The inbox lacks an earlier message of this aggregate. Send that one again.",
                 isTransient: true
             );
+
+        async Task WorkAsync(TransactionRecord? record)
+        {
+            outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
+            if (record is not null && context.Elsewhere.Length > 0 && outcome is ("new" or "duplicate"))
+                await RecordDebtsAsync(record, outcome == "new").ConfigureAwait(false);
+            if (outcome == "new")
+                await RunHandlersAsync(record).ConfigureAwait(false);
+        }
     }
 
     private Task<string> AcceptAsync(TransactionRecord record)

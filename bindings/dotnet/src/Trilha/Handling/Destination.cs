@@ -142,7 +142,7 @@ internal sealed record Destination(
         Transport is not null || HandlersOf(message).Any() || message.Elsewhere.Contains(Name);
 
     public IEnumerable<Subscription> HandlersOf(MessageContext message) =>
-        Subscriptions[message.Name].Where(each => each.Message.Major == MessageDefinition.MajorOf(message.Version));
+        Subscriptions[message.Name].Where(each => each.Message.Major == message.Major);
 
     /// <summary>Names the handler that was running, or else all that take the message.</summary>
     public string NameHandlersOf(MessageContext message, Type? running = null)

@@ -91,6 +91,7 @@ public sealed class MessageContext
 
     /// <summary>For Trilha's own use, which must not count as the application's.</summary>
     internal string Tenant { get; private init; } = "default";
+    internal string Major => field ??= MessageDefinition.MajorOf(Version);
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
     internal JsonSerializerOptions Json { get; set; } = DefaultJson;

@@ -37,34 +37,33 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
             .ConfigureAwait(false);
     }
 
-    public Task InTransactionAsync(
-        ModuleDefinition module,
+    public async Task InTransactionAsync(
         IServiceProvider scope,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken
-    ) =>
-        RunEventsAfter(
-            ConnectAsync(
-                scope,
-                async session =>
-                {
-                    var transaction = await BeginAsync(session).ConfigureAwait(false);
-                    await using var ending = transaction.ConfigureAwait(false);
-                    var record = TransactionRecord.Begin(session.Dialect, session.Connection, transaction);
-                    record.IsManaged = true;
-                    try
-                    {
-                        await work(record).ConfigureAwait(false);
-                        return await record.CommitAsync(async: true, cancellationToken).ConfigureAwait(false);
-                    }
-                    finally
-                    {
-                        record.End();
-                    }
-                },
-                cancellationToken
-            )
-        );
+    )
+    {
+        // A DbContext that joined the transaction may have collected events.
+        var due = await ConnectAsync(scope, CommitWorkAsync, cancellationToken).ConfigureAwait(false);
+        await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
+
+        async Task<IReadOnlyList<PostCommitEvent>> CommitWorkAsync(Session session)
+        {
+            var transaction = await BeginAsync(session).ConfigureAwait(false);
+            await using var ending = transaction.ConfigureAwait(false);
+            var record = TransactionRecord.Begin(session.Dialect, session.Connection, transaction);
+            record.IsManaged = true;
+            try
+            {
+                await work(record).ConfigureAwait(false);
+                return await record.CommitAsync(async: true, cancellationToken).ConfigureAwait(false);
+            }
+            finally
+            {
+                record.End();
+            }
+        }
+    }
 
     private static async Task<DbTransaction> BeginAsync(Session session)
     {
@@ -97,8 +96,4 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
             return null;
         }
     }
-
-    // A DbContext that joined the transaction may have collected events.
-    private static async Task RunEventsAfter(Task<IReadOnlyList<PostCommitEvent>> commit) =>
-        await PostCommitEvent.RunAsync(await commit.ConfigureAwait(false), async: true).ConfigureAwait(false);
 }

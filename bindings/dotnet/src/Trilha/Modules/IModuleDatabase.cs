@@ -27,7 +27,6 @@ internal interface IModuleDatabase
 
     /// <summary>Runs work once in a new transaction, then saves and commits. The record is null for the InMemory provider.</summary>
     Task InTransactionAsync(
-        ModuleDefinition module,
         IServiceProvider scope,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken

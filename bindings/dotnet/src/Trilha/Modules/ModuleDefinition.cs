@@ -5,9 +5,9 @@ namespace Trilha;
 
 internal sealed record MessageDefinition(Type Type, string Name, string Version)
 {
-    public string Major => MajorOf(Version);
+    public string Major { get; } = MajorOf(Version);
 
-    public static string MajorOf(string version) => version.Split('.')[0];
+    public static string MajorOf(string version) => version.IndexOf('.') is >= 0 and var dot ? version[..dot] : version;
 }
 
 internal sealed record Route(string Message, string Destination)

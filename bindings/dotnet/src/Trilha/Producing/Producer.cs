@@ -39,15 +39,12 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         var needsMark =
             events.Count > 0
             && (end != WriteEnd.Commit || (session.Dialect == Dialect.Sqlite && record!.HasInterceptor));
-        var (database, rights) = (
-            session.Connection.ConnectionString,
-            SaveRoutines.RightsOf(session.Connection, Module.Schema)
-        );
-        var request = RequestFor(session, outgoing, rights) with
+        var routines = SaveRoutines.Of(session.Connection, Module.Schema);
+        var request = RequestFor(session, outgoing, routines.Rights) with
         {
             Mark = needsMark ? TransactionRecord.NewMark() : null,
             ReleasesSavepoint = end == WriteEnd.ReleaseSavepoint,
-            ProbesReport = end == WriteEnd.Commit && !TransactionReport.IsOffered(session.Connection, Module.Schema),
+            ProbesReport = end == WriteEnd.Commit && !routines.OffersReport,
         };
         record?.Involve(this, enqueues: outgoing.Messages.Count > 0);
         WriteResult result;
@@ -58,7 +55,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         catch (TrilhaException error) when (error.Code is "OUTBOX_NOT_INSTALLED" or "DATABASE_ERROR")
         {
             // An older backup may have been restored, or the role has changed.
-            SaveRoutines.Note(database, Module.Schema, SaveRights.None);
+            routines.Rights = SaveRights.None;
             throw;
         }
         catch (TrilhaException error) when (DatabaseErrors.WithRouteAdvice(error, Module) is { } advised)
@@ -67,9 +64,9 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         }
         Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.CheckedRoutes.Zip(result.Routes));
         if (result.FoundSave)
-            SaveRoutines.Note(database, Module.Schema, SaveRights.Save);
+            routines.Rights = SaveRights.Save;
         if (result.FoundReport)
-            TransactionReport.NoteOffer(session.Connection, Module.Schema, isOffered: true);
+            routines.OffersReport = true;
         Host.Recorder?.Add(Module, outgoing.Messages);
         LogEnqueues(outgoing);
         record?.Wrote(result.State, request.Mark, events);
@@ -87,7 +84,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         await Host
             .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
             .ConfigureAwait(false);
-        SaveRoutines.Note(session.Connection.ConnectionString, Module.Schema, report.Rights);
+        SaveRoutines.Of(session.Connection, Module.Schema).Rights = report.Rights;
         var request = RequestFor(session, outgoing, report.Rights);
         FinalWrite write = new(new(request, selectsState: false), Module, report, session.CancellationToken)
         {

@@ -53,7 +53,9 @@ internal sealed class ProducerChecks(ModuleDefinition module)
 
     /// <summary>For an enqueue that does not check its routes itself: those that have not been seen lately in this database.</summary>
     public List<Route> RoutesToCheck(DbConnection connection, List<OutgoingMessage> messages) =>
-        RoutesOf(messages).FindAll(route => TakeCheck((DatabaseOf(connection), route), Environment.TickCount64));
+        messages is []
+            ? []
+            : RoutesOf(messages).FindAll(route => TakeCheck((DatabaseOf(connection), route), Environment.TickCount64));
 
     /// <summary>Remembers the routes that permit a save, and warns of each that has stopped being installed.</summary>
     public void NoteRoutes(ILogger logger, DbConnection connection, IEnumerable<(Route Route, RouteState State)> found)

@@ -25,7 +25,7 @@ internal sealed class LockPattern(TimeProvider clock)
     {
         Volatile.Write(ref askedAt, clock.GetTimestamp());
         if (expression?.ToString() != pattern)
-            expression = new(pattern, RegexOptions.IgnoreCase | RegexOptions.CultureInvariant);
+            expression = new(pattern, RegexOptions.IgnoreCase | RegexOptions.CultureInvariant | RegexOptions.Compiled);
     }
 
     /// <summary>Returns the words of the statement's first lock, or null. The other matches are strings, quoted names and comments.</summary>

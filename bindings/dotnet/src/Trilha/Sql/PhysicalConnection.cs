@@ -20,6 +20,9 @@ internal sealed class PhysicalConnection
     /// <summary>How often it has sent each statement that may be prepared.</summary>
     public Dictionary<string, int> Uses { get; } = [];
 
+    /// <summary>Whether it has prepared one of those since its plans were last kept.</summary>
+    public bool HasPrepared { get; set; }
+
     /// <summary>Npgsql has no public object for a physical connection, but keeps one dictionary of the server's parameters for each.</summary>
     public static PhysicalConnection Of(DbConnection open) =>
         Get(open, "PostgresParameters") is { } key ? Known.GetOrCreateValue(key) : new();

@@ -24,7 +24,9 @@ internal static class PlanCache
     {
         var physical = PhysicalConnection.Of(session.Connection);
         physical.NoteBackend(session.Connection, backendId);
-        if (physical.IsDirect != true)
+        var wasKept = physical.HasPrepared;
+        physical.HasPrepared = false;
+        if (physical.IsDirect != true || wasKept)
             return;
         using var command = session.Connection.CreateCommand();
         command.CommandText = "SELECT 'Trilha keeps its plans'";
@@ -45,7 +47,7 @@ internal static class PlanCache
         if (uses >= UsesBeforePreparing)
         {
             await SendPrepareAsync(session, command).ConfigureAwait(false);
-            return true;
+            return physical.HasPrepared = true;
         }
         physical.Uses[command.CommandText] = uses + 1;
         return false;

@@ -123,7 +123,7 @@ internal sealed class PostgresDialect : Dialect
         StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
 
     public override Task CommitAsync(Session session, string schema, TransactionState state) =>
-        PostgresCommit.RunAsync(session, schema, state, finalWrite: null);
+        PostgresCommit.RunAsync(session, schema, state);
 
     // Npgsql's connections are not thread-safe, so another session ends this one. A role may do that to its own.
     public override async Task AbortAsync(Session session, TransactionState state, Task handler)

@@ -15,17 +15,19 @@ internal enum SaveRights
     Lease,
 }
 
-/// <summary>Remembers the <see cref="SaveRights"/> that were last seen.</summary>
-internal static class SaveRoutines
+/// <summary>What a login was last seen to be allowed in an outbox.</summary>
+internal sealed class SaveRoutines
 {
     // No module holds them, because UseTrilha may define one for each context.
-    private static readonly ConcurrentDictionary<(string ConnectionString, string Schema), SaveRights> Seen = new();
+    private static readonly ConcurrentDictionary<(string ConnectionString, string Schema), SaveRoutines> Seen = new();
 
-    public static SaveRights RightsOf(DbConnection connection, string schema) =>
-        Seen.GetValueOrDefault((connection.ConnectionString, schema));
+    public SaveRights Rights { get; set; }
 
-    public static void Note(string connectionString, string schema, SaveRights rights) =>
-        Seen[(connectionString, schema)] = rights;
+    /// <summary>Whether it may ask for a <see cref="TransactionReport"/>.</summary>
+    public bool OffersReport { get; set; }
+
+    public static SaveRoutines Of(DbConnection connection, string schema) =>
+        Seen.GetOrAdd((connection.ConnectionString, schema), static _ => new());
 
     /// <summary>Selects true if the login has at least <see cref="SaveRights.Save"/>.</summary>
     public static string ProbeSql(string schema) =>

@@ -33,7 +33,7 @@ internal sealed class FinalWrite(
             RoutesChecked(routeStates);
     }
 
-    public async Task SendAsync(Session session, string commitSql, ServerNotices? notices)
+    public async Task SendAsync(Session session, string check, ServerNotices? notices)
     {
         cancellationToken.ThrowIfCancellationRequested();
         Leases?.Reserve(session.Connection, write);
@@ -41,7 +41,7 @@ internal sealed class FinalWrite(
         if (report.State.MayHaveStandby && cancellationToken.CanBeCanceled)
             statements.Add(TransactionReport.CallSql(module.Schema));
         // Any statement fails in an aborted transaction, so without a standby the write's own are enough.
-        statements.Add(report.State.MayHaveStandby || statements.Count == 0 ? commitSql : "COMMIT");
+        statements.Add(report.State.MayHaveStandby || statements.Count == 0 ? $"{check};\nCOMMIT" : "COMMIT");
 
         using var command = session.CreateCommand(string.Join(";\n", statements), write.Parameters);
         // A prepared statement is used only with the types of its first parameters, and a null has none.

@@ -32,40 +32,7 @@ internal static class PostgresCommit
     public static bool CanSendAsSql(DbTransaction? transaction) =>
         transaction?.GetType().FullName == "Npgsql.NpgsqlTransaction";
 
-    public static async Task RunAsync(Session session, string schema, TransactionState state, FinalWrite? finalWrite)
-    {
-        var requireStandby = RequireStandbySql(schema);
-        // Either fails in an aborted transaction, and a savepoint costs the server a tenth of the call.
-        var check = state.MayHaveStandby ? requireStandby : "SAVEPOINT trilha_commit";
-        var commitSql = $"{check};\nCOMMIT";
-        var recoveryTime = await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        await RunAsync(session, state, SendAsync, other =>
-                AskAsync(other, requireStandby, state, recoveryTime, finalWrite?.Report.BackendId)
-            )
-            .ConfigureAwait(false);
-
-        async Task SendAsync(ServerNotices? notices)
-        {
-            if (finalWrite is not null)
-            {
-                await finalWrite.SendAsync(session with { Prepares = true }, commitSql, notices).ConfigureAwait(false);
-            }
-            else if (CanSendAsSql(session.Transaction))
-            {
-                await session.QueryAsync(commitSql).ConfigureAwait(false);
-            }
-            else
-            {
-                await session.QueryAsync(check).ConfigureAwait(false);
-                if (session.Async)
-                    await session.Transaction!.CommitAsync().ConfigureAwait(false);
-                else
-                    session.Transaction!.Commit();
-            }
-        }
-    }
-
-    /// <summary>Commits a handler's transaction together with its inbox row.</summary>
+    /// <summary>Commits, together with a save's final write or a handler's inbox row if there is one.</summary>
     /// <remarks>
     /// Without the transaction's id, the inbox resolves a lost answer. Its row may be that of an overlapping call, which then runs the events itself.
     /// So a transaction with events needs its id, and has it already unless it has written nothing.
@@ -74,61 +41,39 @@ internal static class PostgresCommit
         Session session,
         string schema,
         TransactionState state,
-        LateInboxRow row,
-        bool hasEvents
+        FinalWrite? finalWrite = null,
+        LateInboxRow? row = null,
+        bool hasEvents = false
     )
     {
-        if (hasEvents && state.Id is null)
+        if (row is not null && hasEvents && state.Id is null)
         {
             var assigned = await session
                 .QueryAsync("SELECT pg_catalog.pg_current_xact_id()::text")
                 .ConfigureAwait(false);
             state = state with { Id = (string)assigned[0][0] };
         }
-        var recoveryTime = state.Id is null
+        var asksInbox = row is not null && state.Id is null;
+        var recoveryTime = asksInbox
             ? null
             : await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        await RunAsync(session, state, _ => row.CommitAsync(session, hasEvents), AskOtherAsync).ConfigureAwait(false);
-
-        async Task<Outcome> AskOtherAsync(Session other)
-        {
-            var requireStandby = RequireStandbySql(schema);
-            if (state.Id is not null)
-                return await AskAsync(other, requireStandby, state, recoveryTime, row.Backend.Id).ConfigureAwait(false);
-            if (!await row.Backend.HasEndedAsync(other).ConfigureAwait(false))
-                return Outcome.InProgress;
-            return await row.IsStoredAsync(other).ConfigureAwait(false)
-                ? await AwaitStandbyAsync(other, requireStandby).ConfigureAwait(false)
-                : Outcome.Aborted;
-        }
-    }
-
-    /// <summary>Asks on the connection that the transaction had, after other code has ended it.</summary>
-    public static async Task<bool> HasCommittedAsync(Session session, TransactionState state) =>
-        await session.QueryAsync("SELECT pg_catalog.pg_xact_status(@p0::xid8)", state.Id!).ConfigureAwait(false)
-            is [["committed"]];
-
-    private static string RequireStandbySql(string schema) =>
-        $"SELECT {Dialect.Postgres.Prefix(schema)}outbox_require_standby()";
-
-    private static async Task RunAsync(
-        Session session,
-        TransactionState state,
-        Func<ServerNotices?, Task> send,
-        Func<Session, Task<Outcome>> ask
-    )
-    {
+        // Either fails in an aborted transaction, and a savepoint costs the server a tenth of the call.
+        var check = state.MayHaveStandby && row is null ? RequireStandbySql(schema) : "SAVEPOINT trilha_commit";
         using var notices = state.MayHaveStandby ? new ServerNotices(session.Connection) : null;
         var address = session.Connection.DataSource; // a closed connection may not know which of several hosts it had
         try
         {
-            await send(notices).ConfigureAwait(false);
+            await (
+                row?.CommitAsync(session, hasEvents)
+                ?? finalWrite?.SendAsync(session with { Prepares = true }, check, notices)
+                ?? SendAloneAsync(session, check)
+            ).ConfigureAwait(false);
         }
         catch (Exception lost) when (session.Connection.State != ConnectionState.Open)
         {
             var outcome = FailedInRoutine(lost)
                 ? Outcome.Aborted
-                : await ResolveAsync(session, ask).ConfigureAwait(false);
+                : await ResolveAsync(session, AskOtherAsync).ConfigureAwait(false);
             if (outcome == Outcome.Committed)
                 return;
             RecoveryTimes.TryRemove((address, state.ServerStart!), out _);
@@ -148,7 +93,38 @@ internal static class PostgresCommit
                 "The primary committed, but the synchronous standby did not confirm it, so a failover may lose the transaction. Check the standby."
             );
         }
+
+        Task<Outcome> AskOtherAsync(Session other) =>
+            asksInbox
+                ? AskInboxAsync(other, schema, row!)
+                : AskAsync(other, schema, state, recoveryTime, row?.Backend.Id ?? finalWrite?.Report.BackendId);
     }
+
+    /// <summary>Asks on the connection that the transaction had, after other code has ended it.</summary>
+    public static async Task<bool> HasCommittedAsync(Session session, TransactionState state) =>
+        await session.QueryAsync("SELECT pg_catalog.pg_xact_status(@p0::xid8)", state.Id!).ConfigureAwait(false)
+            is [["committed"]];
+
+    private static string RequireStandbySql(string schema) =>
+        $"SELECT {Dialect.Postgres.Prefix(schema)}outbox_require_standby()";
+
+    private static async Task SendAloneAsync(Session session, string check)
+    {
+        var asSql = CanSendAsSql(session.Transaction);
+        await session.QueryAsync(asSql ? $"{check};\nCOMMIT" : check).ConfigureAwait(false);
+        if (asSql)
+            return;
+        if (session.Async)
+            await session.Transaction!.CommitAsync().ConfigureAwait(false);
+        else
+            session.Transaction!.Commit();
+    }
+
+    private static async Task<Outcome> AskInboxAsync(Session other, string schema, LateInboxRow row) =>
+        !await row.Backend.HasEndedAsync(other).ConfigureAwait(false) ? Outcome.InProgress
+        : await row.IsStoredAsync(other).ConfigureAwait(false)
+            ? await AwaitStandbyAsync(other, schema).ConfigureAwait(false)
+        : Outcome.Aborted;
 
     // An error has a context if the server raised it inside a routine, as a shutdown does during an enqueue. No routine
     // runs after the commit, so a server that may never return need not be asked. A pooler's own errors have no context.
@@ -238,7 +214,7 @@ internal static class PostgresCommit
 
     private static async Task<Outcome> AskAsync(
         Session session,
-        string requireStandby,
+        string schema,
         TransactionState state,
         string? recoveryTime,
         int? writerId
@@ -261,16 +237,16 @@ internal static class PostgresCommit
             case "aborted": // if this server reused the id, our transaction had not reached its disk
                 return Outcome.Aborted;
             case "committed" when unbroken:
-                return await AwaitStandbyAsync(session, requireStandby).ConfigureAwait(false);
+                return await AwaitStandbyAsync(session, schema).ConfigureAwait(false);
             default:
                 return Outcome.Unknown;
         }
     }
 
-    private static async Task<Outcome> AwaitStandbyAsync(Session session, string requireStandby)
+    private static async Task<Outcome> AwaitStandbyAsync(Session session, string schema)
     {
         using ServerNotices notices = new(session.Connection);
-        await session.QueryAsync(requireStandby).ConfigureAwait(false);
+        await session.QueryAsync(RequireStandbySql(schema)).ConfigureAwait(false);
         return notices.StandbyWaitWasCancelled ? Outcome.Unknown : Outcome.Committed;
     }
 }

@@ -25,5 +25,5 @@ internal sealed record SavedLease(string Schema, string Text)
 
     /// <summary>Whether a save has shown that this login reaches the outbox, with the duty relay.</summary>
     public bool MaySettleOn(DbConnection connection) =>
-        EndsWithCommit && SaveRoutines.RightsOf(connection, Schema) == SaveRights.Lease;
+        EndsWithCommit && SaveRoutines.Of(connection, Schema).Rights == SaveRights.Lease;
 }

@@ -215,12 +215,11 @@ internal sealed class TransactionRecord
         var due = SurvivingEvents(state.Mark);
         try
         {
-            if (lateRow is not null)
-                await PostgresCommit.RunAsync(session, schema, state, lateRow, due.Count > 0).ConfigureAwait(false);
-            else if (finalWrite is null)
-                await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
-            else
-                await PostgresCommit.RunAsync(session, schema, state, finalWrite).ConfigureAwait(false);
+            await (
+                lateRow is null && finalWrite is null
+                    ? dialect.CommitAsync(session, schema, state)
+                    : PostgresCommit.RunAsync(session, schema, state, finalWrite, lateRow, hasEvents: due.Count > 0)
+            ).ConfigureAwait(false);
             Status = TransactionStatus.Committed;
         }
         catch (TrilhaException error) when (error.Code == "COMMIT_UNKNOWN")

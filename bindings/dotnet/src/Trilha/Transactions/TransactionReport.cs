@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Globalization;
 
@@ -15,16 +14,6 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
         + "pg_catalog.pg_backend_pid(), pg_catalog.current_setting('synchronous_standby_names') <> '')";
 
     private const string Procedure = "outbox_report_transaction";
-
-    // The answer depends on the login too. No module holds it, because UseTrilha may define one for each context.
-    private static readonly ConcurrentDictionary<(string ConnectionString, string Schema), bool> Offers = new();
-
-    /// <summary>Whether this outbox was last seen to let the connection call the procedure.</summary>
-    public static bool IsOffered(DbConnection connection, string schema) =>
-        Offers.GetValueOrDefault((connection.ConnectionString, schema));
-
-    public static void NoteOffer(DbConnection connection, string schema, bool isOffered) =>
-        Offers[(connection.ConnectionString, schema)] = isOffered;
 
     public static string CallSql(string schema) => $"CALL {Signature(schema)}";
 

@@ -7,32 +7,17 @@ using Microsoft.EntityFrameworkCore.Update;
 namespace Trilha;
 
 /// <summary>Reports the conflicts of saves to the running delivery. A rollback would change the entries before the delivery sees them.</summary>
-internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterceptor
+internal static class SaveConflicts
 {
-    public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
+    public static void Report(ContextLink link, ConcurrencyExceptionEventData eventData)
     {
-        link.HasSaved = true;
-        return result;
-    }
-
-    public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
-        DbContextEventData eventData,
-        InterceptionResult<int> result,
-        CancellationToken cancellationToken = default
-    ) => new(SavingChanges(eventData, result));
-
-    public override InterceptionResult ThrowingConcurrencyException(
-        ConcurrencyExceptionEventData eventData,
-        InterceptionResult result
-    )
-    {
-        if (Delivery.Current is not { } delivery)
-            return result;
+        if (Delivery.Current is not { } delivery || link.Provider == ContextLink.InMemory)
+            return;
         // A serialization failure or a deadlock says nothing about the rows' versions. Another interceptor may suppress it.
         if (eventData.Exception.InnerException is DbException)
         {
             link.Snapshot?.Failed(eventData.Exception);
-            return result;
+            return;
         }
         HashCode version = new();
         foreach (var entry in eventData.Entries.Select(TrackedEntities.Unwrap))
@@ -53,14 +38,7 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
             }
         }
         delivery.NoteConflict(eventData.Exception, version.ToHashCode());
-        return result;
     }
-
-    public override ValueTask<InterceptionResult> ThrowingConcurrencyExceptionAsync(
-        ConcurrencyExceptionEventData eventData,
-        InterceptionResult result,
-        CancellationToken cancellationToken = default
-    ) => new(ThrowingConcurrencyException(eventData, result));
 
     // EF Core takes a new object that has a key for an update. Each call may generate another key, which shows no change of the database.
     private static bool IsUnread(IUpdateEntry entry) =>
