@@ -45,6 +45,8 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
   }
   # The cases mostly wait, so xUnit's default of one at a time for each core leaves the cores idle.
   main_tests = ['Trilha.Tests', 'xUnit.MaxParallelThreads=3x']
+  # EF Core skips that one case itself.
+  specification = ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token']
   programs = {'core' : [main_tests, 'Tier=core']}
   unlisted = []
   foreach topic, classes : topics
@@ -69,21 +71,28 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'simulation-sqlite' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnSqlite'],
     'simulation-postgresql' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnPostgres'],
     'simulation-requests' : ['Trilha.Simulation.Tests', 'FullyQualifiedName!~OnSqlite', 'FullyQualifiedName!~OnPostgres'],
-    'purchasing-1' : ['Purchasing', 'FullyQualifiedName~DeliveryTests'],
-    'purchasing-2' : ['Purchasing', 'FullyQualifiedName~RecoveryTests|FullyQualifiedName~AdoptionTests'],
-    'purchasing-3' : ['Purchasing', 'FullyQualifiedName!~DeliveryTests', 'FullyQualifiedName!~RecoveryTests', 'FullyQualifiedName!~AdoptionTests'],
-    # EF Core skips that one case itself.
-    'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],
+    'purchasing' : ['Purchasing'],
+    'specification-1' : [specification, 'FullyQualifiedName~.Tests.Sqlite'],
+    'specification-2' : [specification, 'FullyQualifiedName!~.Tests.Sqlite'],
   }
+  part_counts = {'commits' : 2, 'inbox' : 2, 'erasures' : 2, 'added-handlers' : 2, 'moved-handlers' : 2, 'purchasing' : 4}
   foreach name, arguments : programs
-    test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments],
-      protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
-  endforeach
-  foreach name, count : {'package' : 4, 'shared' : 1, 'update' : 2}
-    foreach suffix, part : parts[count]
-      test('dotnet-' + name + suffix, python, args : [files('../../tests/dotnet/test_' + name + '.py'), meson.project_build_root()],
-        env : part + ['RunAnalyzers=false'], # they compile applications many times, and check no analyser's warning
-        protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900)
+    foreach suffix, part : parts[part_counts.get(name, 1)]
+      test('dotnet-' + name + suffix, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : part,
+        protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
     endforeach
+  endforeach
+  # Each part of `package` follows the README's steps once, for its store.
+  foreach name, variables : {
+    'package-1' : ['TRILHA_TEST_STORE=sqlite'],
+    'package-2' : ['TRILHA_TEST_STORE=postgresql', 'TRILHA_TEST_PART=1/2'],
+    'package-3' : ['TRILHA_TEST_STORE=postgresql', 'TRILHA_TEST_PART=2/2'],
+    'shared' : [],
+    'update-1' : ['TRILHA_TEST_PART=1/2'],
+    'update-2' : ['TRILHA_TEST_PART=2/2'],
+  }
+    test('dotnet-' + name, python, args : [files('../../tests/dotnet/test_' + name.split('-')[0] + '.py'), meson.project_build_root()],
+      env : variables + ['RunAnalyzers=false'], # they compile applications many times, and check no analyser's warning
+      protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900)
   endforeach
 endif

@@ -1,6 +1,6 @@
 """test_package.py BUILD [PACKAGES]: follows the README of the .NET packages as it is printed, outside the checkout and from the packed files.
 
-Without the folder PACKAGES, it packs the library of BUILD."""
+Without the folder PACKAGES, it packs the library of BUILD. TRILHA_TEST_STORE selects the cases of one store."""
 import contextlib
 import os
 import re
@@ -12,12 +12,15 @@ from dotnet.packed import SCRATCH, START, packages, shop_on
 from release import previous
 from support import postgres, tap
 
+STORES = os.environ.get("TRILHA_TEST_STORE", "sqlite postgresql").split()
+
 
 def on_both_stores(test):
-    for store in ("sqlite", "postgresql"):
+    for store in STORES:
         globals()[f"{test.__name__}_on_{store}"] = lambda store=store: test(shop_on(store))
 
 
+@tap.only_if("sqlite" in STORES)
 def test_each_package_has_documentation_symbols_and_a_readme():
     folder, version = packages(), os.environ["TRILHA_VERSION"]
     for name in ("Trilha", "Trilha.AspNetCore", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
@@ -36,6 +39,7 @@ def test_the_first_use_handles_a_message(shop):
     assert shop.invoices_after_an_order() == [12]
 
 
+@tap.only_if("postgresql" in STORES)
 def test_orders_that_come_at_once_get_one_invoice_each():
     shop = shop_on("postgresql")
     shop.empty()
@@ -43,6 +47,7 @@ def test_orders_that_come_at_once_get_one_invoice_each():
     assert shop.invoices_after_an_order(200, orders=200) == [12] * 200
 
 
+@tap.only_if("sqlite" in STORES)
 def test_a_publish_warns_of_a_runtime_without_a_library():
     """Alpine would get the library for glibc."""
     publish = "dotnet msbuild -t:PrepareForPublish"
@@ -81,6 +86,7 @@ def test_a_bundle_adopts_an_outbox_that_the_last_releases_program_installed_with
     assert shop.invoices_after_an_order(2) == [5, 12]
 
 
+@tap.only_if("postgresql" in STORES)
 def test_a_new_route_and_the_audit_trail_need_a_migration_which_needs_no_native_library():
     shop = shop_on("postgresql")
     shop.edit(".Handle<", '.Message<OrderPlaced>("shop.order.placed", to: "mail").WithAudit().Handle<')

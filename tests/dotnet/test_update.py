@@ -12,12 +12,11 @@ from collections.abc import Callable
 
 from release import previous
 from release.deployment import HERE, LAST, ROOT, Deployment
-from release.dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
+from release.dotnet_application import CONTEXTS, RECORDED, Application, connection_string, kept_folder
 from support import tap, wait_until
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
-OLD, NEW = pathlib.Path(SCRATCH.name, "old"), pathlib.Path(SCRATCH.name, "new")
 LAST_MIGRATION = max(line.rpartition("/")[2] for path in HERE.glob("*/migrations.sha256") for line in path.read_text().splitlines())
 TIMEOUT_S = 180
 # A save's lease ends whole seconds after its message's creation, and a claim's does not.
@@ -27,16 +26,18 @@ LEASED_BY_A_SAVE = """SELECT l.aggregate_id FROM outbox_depot.outbox_lane l JOIN
 
 @functools.cache
 def updated() -> Application:
-    """Builds OLD, follows the steps of an update, and builds NEW."""
-    use_sdk()
-    application = Application(LAST, previous.build_nuget(), SCRATCH.name, BUILD / "update-nuget-cache")
-    shutil.copy(ROOT / "tests/dotnet/update/Program.cs", application.folder)
-    application.command("dotnet", "build", "--no-restore")
-    shutil.move(application.output, OLD)
+    """Builds the folder old, follows the steps of an update, and builds the folder new. Both lie beside the application's."""
+    source = ROOT / "tests/dotnet/update"
+    with kept_folder(BUILD, "rolled-back", source, *(HERE / each / "dotnet" for each in RECORDED)) as (folder, packages, is_stale):
+        application = Application(LAST, previous.build_nuget() if is_stale else packages, folder, BUILD / "update-nuget-cache", is_built=not is_stale)
+        if is_stale:
+            shutil.copy(source / "Program.cs", application.folder)
+            application.command("dotnet", "build", "--no-restore")
+            shutil.move(application.output, folder / "old")
 
-    application.build_on(pack(BUILD))
-    application.add_migrations("Update")
-    shutil.move(application.output, NEW)
+            application.build_on(packages)
+            application.add_migrations("Update")
+            shutil.move(application.output, folder / "new")
     return application
 
 
@@ -86,9 +87,10 @@ def migrate_at_once(replicas: list[Replica]) -> None:
 
 
 def update_and_roll_back(store: str) -> None:
-    updated()
+    builds = updated().folder.parent
     with Deployment(store, BUILD / "trilha") as site, contextlib.ExitStack() as running:
-        old, new, rolled_back = ([running.enter_context(Replica(build, site)) for _ in range(count)] for build, count in ((OLD, 1), (NEW, 3), (OLD, 1)))
+        old, new, rolled_back = ([running.enter_context(Replica(builds / name, site)) for _ in range(count)]
+                                 for name, count in (("old", 1), ("new", 3), ("old", 1)))
         for starting, stopping in ((old, []), (new, old), (rolled_back, new), ([], rolled_back)):
             migrate_at_once(starting)
             if store == "postgresql" and new in (starting, stopping):
