@@ -55,6 +55,7 @@ export interface Step {
 /** One statement, which means the same in both of PostgreSQL's protocols. */
 const PLAIN = /^\s*(?:select|insert|update|delete|merge|with|savepoint|set|commit)\b[^;]*(?:;\s*)?$/i;
 
+const queueHooks = new WeakMap<object, { step?: () => void }>();
 const ownMethods = new WeakMap<object, boolean>();
 
 function queueOf(connection: PgConnection): unknown[] | undefined {
@@ -89,11 +90,15 @@ export function canFollowSteps(connection: PgConnection, [statement, ownValues]:
  */
 export function beforeQueuing(connection: PgConnection, step: () => void): () => void {
   const queue = queueOf(connection) ?? [];
-  queue.push = (query) => {
-    step();
-    return Array.prototype.push.call(queue, query);
-  };
-  return () => void Reflect.deleteProperty(queue, 'push');
+  // The hook stays, because adding and deleting a member in each transaction slows every use of the object.
+  const hook = queueHooks.getOrInsertComputed(queue, () => {
+    const added: { step?: () => void } = {};
+    const value = (query: unknown): number => (added.step?.(), Array.prototype.push.call(queue, query));
+    Object.defineProperty(queue, 'push', { value, configurable: true, writable: true });
+    return added;
+  });
+  hook.step = step;
+  return () => void (hook.step = undefined);
 }
 
 function parse(protocol: Protocol, text: string, prepared: Prepared | undefined, types?: unknown): void {

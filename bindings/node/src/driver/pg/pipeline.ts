@@ -144,6 +144,9 @@ export class PgPipeline {
   /** Code that has the real connection, such as a method that the application added, must find the transaction begun. */
   #open(): void {
     const connection = this.#connection;
+    this.#restoreQueue = beforeQueuing(connection, () => void (this.#sending || this.flush().catch(ignore)));
+    this.#state = 'open';
+    if (!this.isRepeated && !this.#scope.level) return; // only a handler's statements can be refused
     const { query } = connection;
     const watching: Send = (...given) => {
       if (this.isOpen && !this.#sending) this.#beforeOtherStatement(textOf(given[0]));
@@ -151,8 +154,6 @@ export class PgPipeline {
     };
     noteWrapper(watching, query);
     this.#restoreQuery = replaceQuery(connection, watching);
-    this.#restoreQueue = beforeQueuing(connection, () => void (this.#sending || this.flush().catch(ignore)));
-    this.#state = 'open';
   }
 
   #beforeOtherStatement(text: string): void {
