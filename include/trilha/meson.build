@@ -5,5 +5,5 @@ install_headers(
   'logins.h', 'outbox.h', 'outbox_browse.h', 'partition.h', 'password.h', 'pause.h', 'postgres.h', 'purge.h',
   'reaction.h', 'registry.h', 'relay.h', 'repair.h', 'resend.h', 'restore.h', 'retry.h', 'search.h', 'setup.h',
   'sqlite.h', 'subject.h', 'subject_data.h', 'text.h', 'timeout.h', 'transport.h', 'trilha.h', 'unit_of_work.h',
-  'version.h', 'webhook.h',
+  'version.h', 'wait.h', 'webhook.h',
   subdir : 'trilha')

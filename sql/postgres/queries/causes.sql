@@ -9,15 +9,17 @@
 SELECT a.destination, a.attempt, a.at, a.worker, a.error_code, a.error_text, a.cause, a.error_class, a.error_location
 FROM {{p}}outbox_attempts($1::uuid, NULL) a;
 
--- name: blocked
+-- name: waits
 -- statement: reads
--- params: tenant_id text, limit int, by_cause bool, heads_max int?
--- row: destination text, state text, code text, lanes int, since time, error_text text, tenants int, tenant_id text,
--- row: message_type text, failing_since time, next_at time, cause text, error_class text, error_location text
+-- params: tenant_id text, heads_max int?
+-- row: destination text, tenant_id text, state text, held text, error_code text, cause text, error_class text,
+-- row: error_location text, message_type text, error_text text, lanes int, since time, next_at time, has_worker bool,
+-- row: is_down bool, only_probes bool, used_attempts bool, breaker_code text, breaker_since time, probe_at time
 -- The routine's file names its locks and index.
-SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
-    g.failing_since, g.next_at, g.cause, g.error_class, g.error_location
-FROM {{p}}outbox_blocked($1::text, $2::int8, $3::int8 <> 0, $4::int8) g;
+SELECT w.destination, w.tenant_id, w.state, w.held, w.error_code, w.cause, w.error_class, w.error_location,
+    w.message_type, w.error_text, w.lanes, w.since, w.next_at, w.has_worker::int::int8, w.is_down::int::int8,
+    w.only_probes::int::int8, w.used_attempts::int::int8, w.breaker_code, w.breaker_since, w.probe_at
+FROM {{p}}outbox_waits($1::text, $2::int8) w;
 
 -- name: lanes
 -- statement: reads

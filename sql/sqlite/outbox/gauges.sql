@@ -9,8 +9,8 @@ WHERE id = 1;
 -- outbox_backlogs.
 WITH hold (name, stop, code) AS MATERIALIZED (
     SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END)
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all))
     FROM {{p}}outbox_hold h
     LEFT JOIN (
         SELECT j.key, min(j.value) AS code
@@ -100,7 +100,8 @@ WITH hold (name, stop, code) AS MATERIALIZED (
         AND (
             SELECT t.code
             FROM {{p}}outbox_tenant_hold t
-            WHERE t.destination = f.destination AND t.tenant_id = f.tenant_id) <> 'TENANT_PAUSED'
+            WHERE t.destination = f.destination AND t.tenant_id = f.tenant_id
+                AND (t.code = 'TENANT_PAUSED' OR h.code IS NOT 'ROUTE_REMOVED')) <> 'TENANT_PAUSED'
 ), applied AS MATERIALIZED (
     SELECT max(f.stated_us - m.created_us, 0) AS us
     FROM (

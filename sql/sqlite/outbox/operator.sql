@@ -3,8 +3,8 @@
 -- tenant's own hold ranks between `stop` and `code`.
 WITH hold (name, stop, code) AS MATERIALIZED (
     SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END)
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all))
     FROM {{p}}outbox_hold h
     LEFT JOIN (
         SELECT j.key, min(j.value) AS code
@@ -44,7 +44,8 @@ WITH hold (name, stop, code) AS MATERIALIZED (
                 THEN coalesce(h.stop, (
                     SELECT t.code
                     FROM {{p}}outbox_tenant_hold t
-                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id),
+                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id
+                        AND (t.code = 'TENANT_PAUSED' OR h.code IS NOT 'ROUTE_REMOVED')),
                     h.code)
         END AS held
     FROM {{p}}outbox_destination d
@@ -68,8 +69,8 @@ ORDER BY x.name;
 -- lease on the message lives.
 WITH hold (name, stop, code) AS (
     SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END)
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all))
     FROM {{p}}outbox_hold h
     LEFT JOIN (
         SELECT j.key, min(j.value) AS code
@@ -132,7 +133,8 @@ SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate
                 SELECT coalesce(h.stop, (
                     SELECT t.code
                     FROM {{p}}outbox_tenant_hold t
-                    WHERE t.destination = d.destination AND t.tenant_id = m.tenant_id),
+                    WHERE t.destination = d.destination AND t.tenant_id = m.tenant_id
+                        AND (t.code = 'TENANT_PAUSED' OR h.code IS NOT 'ROUTE_REMOVED')),
                     h.code)
                 FROM hold h
                 WHERE h.name = d.name)

@@ -17,25 +17,29 @@ LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
 WHERE m.message_id = ?1
 ORDER BY a.at_us, d.name, a.attempt;
 
--- name: blocked
--- A lane stays in its group while it is being retried.
--- No locks. The rule is that of PostgreSQL's outbox_blocked.
+-- name: waits
+-- No locks. The rule is that of PostgreSQL's outbox_waits, but untried lanes that nothing holds may have no tenant.
 WITH set_aside (due_us) AS (
     SELECT strftime('%s', '9999-12-31') * 1000000
 ), worker_hold AS (
-    SELECT j.key AS name, min(j.value) AS code
+    SELECT j.key AS name, min(j.value) AS code, max(w.drain_us IS NULL) AS has_worker
     FROM {{p}}outbox_worker w, json_each(w.holds) j
     WHERE w.expected_us >= ?20
     GROUP BY j.key
 ), hold AS MATERIALIZED (
     -- `stop` takes precedence over a tenant's hold, and `code` yields to it.
-    SELECT d.destination, h.name,
+    SELECT d.destination, h.name, coalesce(w.has_worker, 0) AS has_worker,
+        EXISTS (SELECT 1 FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.only_tenant IS NULL) AS is_down,
         coalesce(h.dispatch, nullif(w.code, '')) AS stop,
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END) AS code
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all)) AS code
     FROM {{p}}outbox_hold h
     JOIN {{p}}outbox_destination d ON d.name = h.name
     LEFT JOIN worker_hold w ON w.name = h.name
+), by_tenant AS MATERIALIZED (
+    SELECT h.destination FROM hold h WHERE coalesce(?1, h.stop, h.code) IS NOT NULL
+    UNION
+    SELECT t.destination FROM {{p}}outbox_tenant_hold t
 ), lane_group AS (
     SELECT *
     FROM {{p}}outbox_lane_group
@@ -43,12 +47,13 @@ WITH set_aside (due_us) AS (
     UNION ALL
     SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
     FROM {{p}}outbox_lane_plain
-    WHERE (?1 IS NULL OR tenant_id = ?1)
-        AND destination IN (
-            SELECT h.destination FROM hold h WHERE coalesce(h.stop, h.code) IS NOT NULL
-            UNION
-            SELECT t.destination FROM {{p}}outbox_tenant_hold t)
+    WHERE (?1 IS NULL OR tenant_id = ?1) AND destination IN by_tenant
     GROUP BY destination, tenant_id
+    UNION ALL
+    SELECT destination, NULL, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+    FROM {{p}}outbox_lane_plain
+    WHERE destination IN (SELECT destination FROM hold EXCEPT SELECT destination FROM by_tenant)
+    GROUP BY destination
 ), grouped AS MATERIALIZED (
     SELECT g.*,
         iif(g.failed_us IS NULL, NULL, printf('%d/%d/%s', g.destination, g.state = 'X', g.error_code)) AS failure
@@ -58,7 +63,7 @@ WITH set_aside (due_us) AS (
     FROM grouped g
     WHERE g.failure IS NOT NULL
     GROUP BY g.failure
-    HAVING ?4 IS NULL OR sum(g.lanes) <= ?4
+    HAVING ?2 IS NULL OR sum(g.lanes) <= ?2
 ), lane_or_group AS (
     SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_us, l.failed_us, l.failing_since_us, l.error_code,
         l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
@@ -73,14 +78,14 @@ WITH set_aside (due_us) AS (
     FROM grouped g
     WHERE g.failure IS NULL OR g.failure NOT IN (SELECT e.failure FROM examined e)
 ), lane AS (
-    SELECT h.name, h.code AS hold_of_all, l.*,
-        l.failed_us IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
-        CASE WHEN l.state = 'X' THEN NULL
+    SELECT l.*, h.has_worker,
+        CASE WHEN l.state = 'X' THEN iif(h.stop IS NULL AND h.code = 'ROUTE_REMOVED', h.code, NULL)
             WHEN l.due_us >= (SELECT due_us FROM set_aside) THEN l.error_code
             ELSE coalesce(h.stop, (
                 SELECT t.code
                 FROM {{p}}outbox_tenant_hold t
-                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
+                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id
+                    AND (t.code = 'TENANT_PAUSED' OR h.code IS NOT 'ROUTE_REMOVED')), h.code) END AS held,
         CASE WHEN l.aggregate_id IS NOT NULL THEN (
             SELECT m.message_type
             FROM {{p}}outbox_message m
@@ -92,61 +97,63 @@ WITH set_aside (due_us) AS (
     FROM lane_or_group l
     CROSS JOIN hold h ON h.destination = l.destination
     LIMIT -1 -- keeps each subquery to one run for a lane
-), blocked AS (
-    SELECT l.*, c.cause, c.error_class, c.error_location,
-        CASE WHEN c.cause IS NOT NULL AND l.held = 'BREAKER_OPEN' AND l.hold_of_all IS NOT 'BREAKER_OPEN'
-            AND NOT EXISTS (
-                SELECT 1
-                FROM {{p}}outbox_tenant_breaker t
-                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state = 'held')
-            THEN NULL ELSE l.held END AS hold,
-        min(l.failed_us, coalesce(l.failing_since_us, l.failed_us), coalesce((
-            SELECT a.at_us
-            FROM {{p}}outbox_attempt a
-            WHERE c.cause IS NOT NULL
-                AND a.aggregate_id = l.aggregate_id
-                AND a.aggregate_sequence = l.head_sequence
-                AND a.destination = l.destination
-                AND a.cause = c.cause
-            ORDER BY a.attempt
-            LIMIT 1), l.failed_us)) AS first_failed_us
+), merged AS (
+    SELECT l.destination, l.tenant_id,
+        CASE
+            WHEN l.state = 'X' THEN 'dead'
+            WHEN l.failed_us IS NOT NULL THEN 'failed'
+            WHEN l.attempts > 0 AND l.error_code IS NULL THEN 'crashed'
+            ELSE 'untried'
+        END AS state,
+        l.held, l.error_code,
+        CASE WHEN l.failed_us IS NULL OR l.aggregate_id IS NOT NULL THEN coalesce(c.cause, 'none') END AS cause,
+        min(c.error_class) AS error_class, min(c.error_location) AS error_location, l.message_type,
+        min(l.error_text) AS error_text, sum(l.lanes) AS lanes,
+        min(CASE
+            WHEN l.failed_us IS NOT NULL THEN min(l.failed_us, coalesce(l.failing_since_us, l.failed_us), coalesce((
+                SELECT a.at_us
+                FROM {{p}}outbox_attempt a
+                WHERE (c.cause IS NOT NULL OR l.error_code = 'NO_HANDLER')
+                    AND a.aggregate_id = l.aggregate_id
+                    AND a.aggregate_sequence = l.head_sequence
+                    AND a.destination = l.destination
+                    AND coalesce(a.cause, a.error_code) = coalesce(c.cause, l.error_code)
+                ORDER BY a.attempt
+                LIMIT 1), l.failed_us))
+            WHEN l.due_us <= ?20 THEN l.due_us
+        END) AS since_us,
+        min(l.due_us) FILTER (WHERE l.state = 'R') AS next_us, max(l.attempts) > 0 AS used_attempts
     FROM lane l
     LEFT JOIN {{p}}outbox_attempt c
         ON c.aggregate_id = l.aggregate_id AND c.aggregate_sequence = l.head_sequence AND c.destination = l.destination
         AND c.attempt = (
             SELECT a.attempt
             FROM {{p}}outbox_attempt a
-            WHERE ?3 AND l.failed_us IS NOT NULL
+            WHERE l.failed_us IS NOT NULL
                 AND a.aggregate_id = l.aggregate_id
                 AND a.aggregate_sequence = l.head_sequence
                 AND a.destination = l.destination
                 AND a.error_code <> 'LEASE_EXPIRED'
             ORDER BY a.attempt DESC
             LIMIT 1)
-    WHERE l.state = 'X'
+    WHERE l.state <> 'L'
         OR l.failed_us IS NOT NULL
+        OR l.due_us <= ?20
         OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-        OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_us <= ?20))
-    LIMIT -1 -- as above
+        OR NOT l.has_worker
+    GROUP BY 1, 2, 3, l.held, l.error_code, 6, l.message_type
 )
-SELECT l.name,
-    CASE WHEN l.state = 'X' THEN 'dead' WHEN l.hold IS NOT NULL THEN 'held' ELSE 'failing' END AS group_state,
-    coalesce(l.hold, l.error_code) AS group_code,
-    sum(l.lanes),
-    min(coalesce(l.first_failed_us, CASE WHEN l.due_us <= ?20 THEN l.due_us END)),
-    min(l.error_text),
-    count(DISTINCT l.tenant_id),
-    CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
-    CASE WHEN min(l.message_type) = max(l.message_type) AND NOT max(l.is_unexamined) THEN min(l.message_type) END,
-    min(coalesce(l.first_failed_us, l.failing_since_us)) FILTER (WHERE l.attempts > 0 OR l.hold IS NOT l.held),
-    min(l.due_us) FILTER (WHERE l.state = 'R' AND l.hold IS NULL),
-    CASE WHEN ?3 AND l.hold IS NULL AND NOT l.is_unexamined THEN coalesce(l.cause, 'none') END AS group_cause,
-    CASE WHEN min(l.cause) = max(l.cause) AND NOT max(l.is_unexamined) THEN min(l.error_class) END,
-    CASE WHEN min(l.cause) = max(l.cause) AND NOT max(l.is_unexamined) THEN min(l.error_location) END
-FROM blocked l
-GROUP BY l.name, group_state, group_code, group_cause
-ORDER BY group_state, sum(l.lanes) DESC, l.name, group_code, group_cause
-LIMIT ?2;
+SELECT h.name, l.tenant_id, l.state, l.held, l.error_code, l.cause, l.error_class, l.error_location, l.message_type,
+    l.error_text, l.lanes, l.since_us, l.next_us, h.has_worker,
+    h.is_down OR coalesce(h.stop, h.code, '') IN ('BREAKER_OPEN', 'ENDPOINT_GONE'),
+    coalesce(h.stop, h.code) IS 'BREAKER_OPEN' OR t.state IS 'held', l.used_attempts,
+    coalesce(b.error_code, t.error_code), coalesce(b.failing_since_us, t.failing_since_us),
+    coalesce(b.probe_us, t.probe_us)
+FROM merged l
+CROSS JOIN hold h ON h.destination = l.destination
+LEFT JOIN {{p}}outbox_breaker b ON b.destination = l.destination AND h.is_down AND ?1 IS NULL
+LEFT JOIN {{p}}outbox_tenant_breaker t
+    ON t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state IN ('open', 'held');
 
 -- name: lanes
 -- The rule is that of PostgreSQL's outbox_lanes.
@@ -162,8 +169,8 @@ WITH set_aside (due_us) AS (
     -- `stop` takes precedence over a tenant's hold, and `code` yields to it.
     SELECT h.name,
         coalesce(h.dispatch, nullif(w.code, '')) AS stop,
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END) AS code
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all)) AS code
     FROM {{p}}outbox_hold h
     LEFT JOIN worker_hold w ON w.name = h.name
 ), lane AS (
@@ -174,7 +181,8 @@ WITH set_aside (due_us) AS (
             WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?20) THEN coalesce(h.stop, (
                 SELECT t.code
                 FROM {{p}}outbox_tenant_hold t
-                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
+                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id
+                    AND (t.code = 'TENANT_PAUSED' OR h.code IS NOT 'ROUTE_REMOVED')), h.code) END AS held,
         CASE WHEN l.state = 'X' THEN 'DeadLettered'
             WHEN l.state = 'L' AND l.due_us > ?20 THEN 'Dispatching'
             WHEN l.attempts > 0 THEN 'Failed'

@@ -95,8 +95,8 @@ WHERE u.action = 'trilha.outbox-message.purged';
 -- No locks. Index: those on message_id, and the primary keys. A lane is held as in the statement `status`.
 WITH hold (name, stop, code) AS MATERIALIZED (
     SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all),
-            CASE WHEN w.code IS NULL THEN h.route END)
+        coalesce(CASE WHEN w.code IS NULL THEN h.route END,
+            (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all))
     FROM {{p}}outbox_hold h
     LEFT JOIN (
         SELECT j.key, min(j.value) AS code
@@ -112,7 +112,8 @@ WITH hold (name, stop, code) AS MATERIALIZED (
 SELECT m.message_id, m.correlation_id, m.causation_id, m.tenant_id, m.aggregate_type, m.aggregate_key,
     m.aggregate_sequence, m.message_type, m.origin, m.created_us, v.destination, v.status, h.message_id, h.message_type,
     (SELECT s.status FROM {{p}}producer_outbox s WHERE s.message_id = h.message_id AND s.destination = v.destination),
-    l.attempts, CASE WHEN l.state = 'R' AND l.due_us < 253402214400000000 THEN l.due_us END, l.failed_us,
+    max(l.attempts, coalesce(c.attempt, 0)),
+    CASE WHEN l.state = 'R' AND l.due_us < 253402214400000000 THEN l.due_us END, l.failed_us,
     CASE
         WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code
         WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?20)
@@ -120,7 +121,8 @@ SELECT m.message_id, m.correlation_id, m.causation_id, m.tenant_id, m.aggregate_
                 SELECT coalesce(k.stop, (
                     SELECT t.code
                     FROM {{p}}outbox_tenant_hold t
-                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id),
+                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id
+                        AND (t.code = 'TENANT_PAUSED' OR k.code IS NOT 'ROUTE_REMOVED')),
                     k.code)
                 FROM hold k
                 WHERE k.name = v.destination)

@@ -7,6 +7,7 @@
 #include "doctor/instances.h"
 #include "trilha/delivery.h"
 #include "trilha/inspect.h"
+#include "trilha/outbox_browse.h"
 #include "trilha/restore.h"
 
 /* For the conversion "%.*s". */
@@ -22,9 +23,10 @@ typedef enum trilha_extra {
 } trilha_extra;
 
 typedef struct trilha_doctor_standings {
-  trilha_buffer rows; /* of trilha_outbox_standing */
+  trilha_buffer rows;   /* of trilha_outbox_standing */
+  trilha_buffer groups; /* of trilha_outbox_blocked_group */
   trilha_arena texts;
-  bool is_read;
+  bool is_read, has_lanes;
 } trilha_doctor_standings;
 
 typedef struct trilha_doctor {
@@ -43,9 +45,9 @@ typedef struct trilha_doctor {
   trilha_error write_error;           /* why the log's database takes no writes, if a check found that */
   trilha_buffer copies;               /* the URLs of the databases that were reported as copies */
   trilha_buffer unserved;             /* this outbox's destinations that are stalled or have no worker */
-  trilha_buffer hung;                 /* those of them whose worker hangs */
   trilha_doctor_standings standings;  /* of this outbox */
   trilha_consumer_states *partitions; /* as the brokers just reported them, which the store may not have taken */
+  bool awaits_ledger;                 /* this outbox does, and that was reported */
   bool is_locked_out;                 /* a check has timed out behind another session's lock */
 } trilha_doctor;
 
@@ -159,29 +161,33 @@ void trilha_doctor_subject_keys(trilha_doctor *d);
 trilha_status trilha_doctor_each_standing(trilha_doctor *d, trilha_outbox_standing_visit visit, void *user,
                                           trilha_error *error) TRILHA_MUST_USE;
 void trilha_doctor_forget_standings(trilha_doctor *d);
+/* Reads the groups of waiting lanes. The first function does so too, for all tenants. */
+trilha_status trilha_doctor_read_groups(trilha_doctor *d, trilha_text tenant, trilha_error *error) TRILHA_MUST_USE;
+/* NULL after the last. */
+const trilha_outbox_blocked_group *trilha_doctor_group_at(const trilha_doctor *d, size_t index);
+/* The destination's lanes that wait for this reason. */
+int64_t trilha_doctor_waiting(const trilha_doctor *d, trilha_text destination, trilha_wait_reason reason);
 
 /* An outbox. */
 void trilha_doctor_outbox_role(trilha_doctor *d);
 void trilha_doctor_workers(trilha_doctor *d);
 /* Whether that check has reported that nothing is sent to this destination. */
 bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination);
-/* Whether it has reported that the destination's worker hangs. The last answers are then out of date. */
-bool trilha_doctor_is_hung(const trilha_doctor *d, trilha_text destination);
 /* With the option that suits the destination's declared transport. */
 void trilha_doctor_fix_by_reconciling(trilha_doctor *d, trilha_text destination);
 void trilha_doctor_lanes(trilha_doctor *d);
+/* Adds the next finding's count of lanes as evidence, unless it is 0. */
+void trilha_doctor_add_waiting(trilha_doctor *d);
 /* Only the blocked lanes of one tenant. */
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);
 void trilha_doctor_inbox(trilha_doctor *d);
 
 /* application.c */
 void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_application *state);
-/* Adds to the check of an outbox's lanes: the types that no process handles. `tenant` may be absent. */
-void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
 
 /* routes.c. It adds to the check of an outbox's workers. */
-/* It lists in `owed` the destinations whose lack of a worker it has explained. */
-void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *owed);
+/* It lists in `explained` the destinations whose lack of a worker it has explained. */
+void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *explained);
 /* Whether a running worker declares this handler, so that a fault of its route is among those obstacles. */
 bool trilha_doctor_is_declared_live(trilha_doctor *d, const char *name, const char *type);
 
@@ -193,8 +199,10 @@ void trilha_doctor_name_time_limit(trilha_doctor *d);
 /* delayed.c. It adds to the check of an outbox's lanes. */
 void trilha_doctor_delayed(trilha_doctor *d);
 
-/* losses.c. They add to other checks: the first to an outbox's lanes, the second to a restore. */
-void trilha_doctor_losses(trilha_doctor *d, bool has_gap);
+/* losses.c. The first adds to the check of an outbox's lanes, and returns whether a destination has lost messages. The
+ * second adds the advice on an ordered inbox's gap to the next finding. The last adds to the check of a restore. */
+bool trilha_doctor_losses(trilha_doctor *d);
+void trilha_doctor_advise_on_gap(trilha_doctor *d);
 void trilha_doctor_receiver(trilha_doctor *d);
 
 /* Either of the two. */

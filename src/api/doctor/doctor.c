@@ -128,7 +128,6 @@ static walk walk_of(const trilha_doctor_options *options) {
 static void walk_done(walk *w) {
   trilha_buffer_done(&w->d.fix);
   trilha_buffer_done(&w->d.unserved);
-  trilha_buffer_done(&w->d.hung);
   trilha_buffer_done(&w->d.copies);
   trilha_buffer_done(&w->databases);
   trilha_instances_free(w->read);

@@ -53,6 +53,8 @@ typedef struct trilha_finding_about {
   trilha_text message_id; /* one of the messages that failed */
   trilha_text cause_id;   /* selects these failures among others with their code */
   trilha_text error_class, error_location;
+  trilha_text message_type;   /* selects the lanes without a handler */
+  int64_t dead;               /* dead letters among the counted lanes */
   trilha_text since, next_at; /* next_at: of the next try */
   int64_t count;              /* of lanes, events or cursors; 0: none is counted */
   unsigned actions;

@@ -36,17 +36,6 @@ static trilha_status note_attempt(void *user, const trilha_outbox_attempt *attem
   return TRILHA_OK;
 }
 
-static bool find(trilha_outbox *outbox, const char *status, example *e) {
-  const trilha_outbox_lanes_filter filter = {.tenant_id = e->about->tenant,
-                                             .destination = e->about->destination,
-                                             .status = trilha_text_of(status),
-                                             .error_code = e->about->code,
-                                             .limit = 1,
-                                             .by_place = true,
-                                             .cause = e->about->cause_id};
-  return trilha_outbox_lanes(outbox, &filter, note_lane, e, NULL) == TRILHA_OK && e->about->message_id.data != NULL;
-}
-
 static void describe(trilha_doctor *d, trilha_extra which, const example *e) {
   trilha_doctor_extra(d, which, "{|For example, }`%.*s`", "{|Por exemplo, }`%.*s`", TEXT_ARGUMENTS(e->type));
   if (which == TRILHA_EXTRA_PUBLIC_EXAMPLE)
@@ -61,15 +50,26 @@ static void describe(trilha_doctor *d, trilha_extra which, const example *e) {
   if (e->failures > 1) trilha_doctor_extra(d, which, " %lld times", " %lld vezes", (long long)e->failures);
 }
 
-bool trilha_doctor_add_example(trilha_doctor *d, bool is_dead, trilha_arena *arena) {
+bool trilha_doctor_add_example(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
   /* A failure that used no attempt leaves its message pending. */
   static const char *const dead[] = {"DeadLettered", NULL}, *const failing[] = {"Failed", "Pending", "Dispatching",
                                                                                 NULL};
-  if (d->about.code.data == NULL) return false;
-  example e = {.about = &d->about, .arena = arena};
-  const char *const *status = is_dead ? dead : failing;
-  while (*status != NULL && !find(d->outbox, *status, &e)) status++;
-  if (*status == NULL) return false;
+  example e = {.about = &d->about, .arena = &d->standings.texts};
+  trilha_outbox_lanes_filter filter = {.tenant_id = group->tenant_id,
+                                       .destination = group->destination,
+                                       .error_code = group->error_code,
+                                       .limit = 1,
+                                       .by_place = true,
+                                       .cause = group->cause->id,
+                                       .message_type = d->about.message_type};
+  if (filter.tenant_id.data == NULL) filter.tenant_id = d->about.tenant;
+  for (const char *const *status = group->dead > 0 ? dead : failing; d->about.message_id.data == NULL; status++) {
+    filter.status = trilha_text_of(*status);
+    if (*status == NULL || filter.error_code.data == NULL ||
+        trilha_outbox_lanes(d->outbox, &filter, note_lane, &e, NULL) != TRILHA_OK)
+      return false;
+  }
+  if (d->about.message_type.data != NULL) return true; /* its offers to handlers are no failures */
   (void)!trilha_outbox_attempts(d->outbox, d->about.message_id, note_attempt, &e, NULL);
   describe(d, TRILHA_EXTRA_EXAMPLE, &e);
   describe(d, TRILHA_EXTRA_PUBLIC_EXAMPLE, &e);

@@ -14,18 +14,22 @@ void trilha_doctor_fix_on_log(trilha_doctor *d, const char *subcommand) {
 void trilha_doctor_holds(trilha_doctor *d, const trilha_restore_state *state) {
   trilha_outbox_holds holds = {0};
   trilha_error error = {0};
+  d->awaits_ledger = false;
   if (d->outbox == NULL || state->in_progress) return;
   if (trilha_inspect_holds(d->outbox, &holds, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);
   } else if (holds.awaits_ledger) {
+    d->awaits_ledger = true;
     d->about = (trilha_finding_about){.kind = "ledger_awaited", .code = TRILHA_TEXT("ERASURE_NOT_APPLIED")};
     trilha_doctor_fix_on_log(d, "subject reapply");
     trilha_doctor_report(
         d, state->unused_backup ? TRILHA_FINDING_WARNING : TRILHA_FINDING_PROBLEM,
         "the database may have lost an erasure, so delivery waits (ERASURE_NOT_APPLIED). Run `trilha subject reapply` "
-        "with the keyring and the ledger, or start a worker that has them",
+        "with the keyring and the ledger, or start a worker that has them. If that worker waits too, `trilha subject "
+        "ledger` shows why",
         "o banco pode ter perdido um apagamento, e a entrega espera (ERASURE_NOT_APPLIED). Execute `trilha subject "
-        "reapply` com o arquivo de chaves e o livro, ou inicie um worker que os tenha");
+        "reapply` com o arquivo de chaves e o livro, ou inicie um worker que os tenha. Se ele também esperar, "
+        "`trilha subject ledger` mostra por quê");
   } else if (holds.workers_without_ledger > 0 && !state->unused_backup) {
     d->about = (trilha_finding_about){.kind = "ledger_lacking", .count = holds.workers_without_ledger};
     trilha_doctor_report(

@@ -1,6 +1,5 @@
 /* doctor/losses: the checks for messages that a receiver lost by going back in time, on both sides. */
 #include "doctor/check.h"
-#include "view/resend.h"
 
 static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
   trilha_doctor *d = user;
@@ -23,35 +22,32 @@ static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
   return TRILHA_OK;
 }
 
-static trilha_status report_gap(void *user, const trilha_outbox_blocked_group *group) {
-  trilha_doctor *d = user;
-  if (!trilha_view_waits_for_earlier(group)) return TRILHA_OK;
+void trilha_doctor_advise_on_gap(trilha_doctor *d) {
+  const trilha_text name = d->about.destination;
   trilha_doctor_fix(d, "restore reconcile");
-  trilha_doctor_fix_option(d, "destination", group->destination);
+  trilha_doctor_fix_option(d, "destination", name);
   trilha_buffer_add_string(&d->fix, " --inbox URL");
-  trilha_doctor_report(
-      d, TRILHA_FINDING_PROBLEM,
-      "%s answers as an ordered inbox does when it lacks an earlier message. If it was restored or "
+  trilha_doctor_evidence(
+      d,
+      "It answers as an ordered inbox does when it lacks an earlier message. If it was restored or "
       "failed over, waiting and retrying cannot help: list what it lost, and send that again. "
       "If it has just become ordered, and its inbox still has the ids, run `trilha outbox resend --since 36500d "
-      "--abandon-purged --destination %s`: an effect whose id was purged would repeat. "
+      "--abandon-purged --destination %.*s`: an effect whose id was purged would repeat. "
       "If it purges with --inbox-marks, purge this outbox with a shorter --aggregates",
-      "%s responde como um inbox ordenado ao qual falta uma mensagem anterior. Se ele foi restaurado "
+      "Ele responde como um inbox ordenado ao qual falta uma mensagem anterior. Se ele foi restaurado "
       "ou sofreu failover, esperar e repetir não ajuda: liste o que ele perdeu e reenvie. "
       "Se acabou de se tornar ordenado e seu inbox ainda tem os ids, execute `trilha outbox resend --since 36500d "
-      "--abandon-purged --destination %s`: um efeito cujo id foi removido se repetiria. "
+      "--abandon-purged --destination %.*s`: um efeito cujo id foi removido se repetiria. "
       "Se ele usa --inbox-marks, limpe este outbox com um --aggregates mais curto",
-      group->destination.data, group->destination.data);
-  return TRILHA_OK;
+      TEXT_ARGUMENTS(name));
 }
 
-void trilha_doctor_losses(trilha_doctor *d, bool has_gap) {
+bool trilha_doctor_losses(trilha_doctor *d) {
   trilha_error error = {0};
   const size_t before = d->reported;
-  trilha_status status = trilha_outbox_losses(d->outbox, report_loss, d, &error);
-  if (status == TRILHA_OK && d->reported == before && has_gap)
-    status = trilha_outbox_blocked(d->outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, report_gap, d, &error);
-  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  if (trilha_outbox_losses(d->outbox, report_loss, d, &error) == TRILHA_OK) return d->reported > before;
+  trilha_doctor_report_error(d, &error);
+  return false;
 }
 
 void trilha_doctor_receiver(trilha_doctor *d) {

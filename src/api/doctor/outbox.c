@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "doctor/check.h"
-#include "doctor/rate.h"
 #include "trilha/inspect.h"
 
 enum { DESTINATION_SIZE = 64 };
@@ -106,10 +105,6 @@ bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination) 
   return lists(&d->unserved, destination);
 }
 
-bool trilha_doctor_is_hung(const trilha_doctor *d, trilha_text destination) {
-  return lists(&d->hung, destination);
-}
-
 static void keep_stuck(staffing *s, trilha_text destination, stuck one) {
   trilha_doctor *d = s->d;
   if (s->stuck_count == TRILHA_OUTBOX_DESTINATIONS_MAX || lists(&d->unserved, destination)) return;
@@ -126,13 +121,15 @@ static trilha_status keep_stall(void *user, trilha_text destination, int64_t lan
   return TRILHA_OK;
 }
 
+/* Lanes that wait for an earlier reason have that finding, and so has a copy as a whole. */
 static trilha_status check_served(void *user, const trilha_outbox_standing *standing) {
   staffing *s = user;
-  const int64_t lanes = standing->ready + standing->waiting + standing->leased + standing->held;
-  trilha_buffer_add_format(&s->known, "%.*s, ", TEXT_ARGUMENTS(standing->destination));
-  if (!lists(&s->served, standing->destination) &&
-      (lanes + standing->dead > 0 || lists(&s->routed, standing->destination)))
-    keep_stuck(s, standing->destination, (stuck){.lanes = lanes, .stall.seconds = s->silent_s});
+  const trilha_text name = standing->destination;
+  const int64_t lanes = trilha_doctor_waiting(s->d, name, TRILHA_WAIT_NO_WORKER);
+  const bool is_idle = standing->ready + standing->waiting + standing->leased + standing->held == 0;
+  trilha_buffer_add_format(&s->known, "%.*s, ", TEXT_ARGUMENTS(name));
+  if (lanes > 0 || (is_idle && lists(&s->routed, name) && !lists(&s->served, name) && s->d->copies.size == 0))
+    keep_stuck(s, name, (stuck){.lanes = lanes, .stall.seconds = s->silent_s});
   return s->known.failed;
 }
 
@@ -208,9 +205,8 @@ static void report_stuck(const staffing *s, const stuck *to) {
     trilha_doctor_evidence(d, "At least %lld due {message has|messages have} not moved for %lld s",
                            "Ao menos %lld {mensagem pronta não anda|mensagens prontas não andam} há %lld s",
                            (long long)to->lanes, (long long)to->stall.seconds);
-  else if (to->lanes > 0)
-    trilha_doctor_evidence(d, "At least %lld {message waits|messages wait}",
-                           "Ao menos %lld {mensagem espera|mensagens esperam}", (long long)to->lanes);
+  else
+    trilha_doctor_add_waiting(d);
   if (is_unwritable) d->about.code = trilha_text_of(d->write_error.code);
   if (to->has_worker || runs || is_unwritable) {
     trilha_doctor_explain(d, to->stall);
@@ -218,7 +214,6 @@ static void report_stuck(const staffing *s, const stuck *to) {
     report_no_worker(s, to);
     return;
   }
-  if (!to->has_worker) trilha_buffer_add_format(&d->hung, "%s, ", to->name);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "delivery to %s is stalled", "a entrega para %s está travada",
                        to->name);
 }
@@ -294,19 +289,18 @@ static void note_unsigned(trilha_doctor *d, const trilha_doctor_destination *dec
 void trilha_doctor_workers(trilha_doctor *d) {
   const trilha_doctor_outbox *where = d->where;
   staffing s = {.d = d};
-  TRILHA_BUFFER_SCOPED owed = {0};
+  TRILHA_BUFFER_SCOPED explained = {0};
   trilha_buffer_clear(&d->unserved);
-  trilha_buffer_clear(&d->hung);
   trilha_error error = {0};
   trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);
   if (status == TRILHA_OK) status = trilha_doctor_each_standing(d, check_served, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
-  if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &owed);
+  if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &explained);
   for (size_t i = 0; i < s.stuck_count; i++) {
     const trilha_text name = trilha_text_of(s.stuck[i].name);
-    if (!lists(&owed, name) && !trilha_doctor_waits_for_rate(d->outbox, name)) report_stuck(&s, &s.stuck[i]);
+    if (!lists(&explained, name) && trilha_doctor_waiting(d, name, TRILHA_WAIT_RATE_LIMIT) == 0) report_stuck(&s, &s.stuck[i]);
   }
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)

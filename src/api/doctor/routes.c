@@ -7,7 +7,7 @@ typedef struct obstacles {
   trilha_doctor *d;
   size_t count;
   bool lacks_route;
-  trilha_buffer *owed;
+  trilha_buffer *explained;
 } obstacles;
 
 static void fix_by_route(trilha_doctor *d, const trilha_route_obstacle *o, const char *subcommand) {
@@ -94,9 +94,11 @@ static void report_unplaced(trilha_doctor *d, const trilha_route_obstacle *o) {
 
 static void report_surplus(trilha_doctor *d, const trilha_route_obstacle *o) {
   d->about.kind = "route_surplus";
+  d->about.count = trilha_doctor_waiting(d, o->destination, TRILHA_WAIT_NO_WORKER);
   fix_by_route(d, o, "outbox route --remove");
+  trilha_doctor_add_waiting(d);
   trilha_doctor_report(
-      d, TRILHA_FINDING_WARNING,
+      d, d->about.count > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
       "%.*s still goes to %.*s, although no running process wants that route. The processes do not "
       "change routes. Unless a coming deployment needs it, remove it in a migration or as the outbox's owner",
       "%.*s ainda vai para %.*s, embora nenhum processo em execução queira essa rota. Os processos "
@@ -111,10 +113,11 @@ static trilha_status report(void *user, const trilha_route_obstacle *o) {
   all->lacks_route |= is_missing;
   if (all->count++ >= OBSTACLES_NAMED || (o->kind == TRILHA_ROUTE_SURPLUS && all->lacks_route)) return TRILHA_OK;
   all->d->about = (trilha_finding_about){.destination = o->destination};
+  if (o->kind == TRILHA_ROUTE_OWED || o->kind == TRILHA_ROUTE_SURPLUS)
+    trilha_buffer_add_format(all->explained, "%.*s, ", TEXT_ARGUMENTS(o->destination));
   switch (o->kind) {
     case TRILHA_ROUTE_OWED:
-      trilha_buffer_add_format(all->owed, "%.*s, ", TEXT_ARGUMENTS(o->destination));
-      report_owed(all->d, o);
+      if (trilha_doctor_waiting(all->d, o->destination, TRILHA_WAIT_NO_HANDLER) == 0) report_owed(all->d, o);
       break;
     case TRILHA_ROUTE_OWED_UNPLACED:
       report_unplaced(all->d, o);
@@ -128,8 +131,8 @@ static trilha_status report(void *user, const trilha_route_obstacle *o) {
   return TRILHA_OK;
 }
 
-void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *owed) {
-  obstacles all = {.d = d, .owed = owed};
+void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *explained) {
+  obstacles all = {.d = d, .explained = explained};
   trilha_error error = {0};
   if (trilha_inspect_route_obstacles(d->outbox, report, &all, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);

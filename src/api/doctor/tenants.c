@@ -2,10 +2,10 @@
 #include "doctor/picture.h"
 
 static bool is_about_lanes(const trilha_finding *finding) {
-  static const char *const kinds[] = {"lanes_dead",   "lanes_failing",      "lanes_held",     "topic_failing",
-                                      "breaker_open", "destination_paused", "tenant_failing", "tenant_paused"};
-  for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
-    if (trilha_finding_is(finding, kinds[i])) return true;
+  const char *kind;
+  for (trilha_wait_reason reason = TRILHA_WAIT_COPY; (kind = trilha_wait_reason_name(reason)) != NULL; reason++)
+    if (trilha_finding_is(finding, kind))
+      return strcmp(finding->check, "lanes") == 0 && reason != TRILHA_WAIT_CRASHED;
   return false;
 }
 

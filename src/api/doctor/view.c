@@ -141,6 +141,8 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
   trilha_json_put_text(out, "since", about->since);
   trilha_json_put_text(out, "next_at", about->next_at);
   trilha_json_put_optional(out, "count", about->count, 1);
+  if (about->dead > 0) trilha_json_put_number(out, "dead", about->dead);
+  if (about->message_type.data != NULL) trilha_json_put_text(out, "message_type", about->message_type);
   if (style.causes != TRILHA_CAUSES_NONE) view_failure(out, about);
   trilha_json_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)

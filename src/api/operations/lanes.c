@@ -1,4 +1,5 @@
 /* operations/lanes: listing, pausing and resuming an outbox's lanes. */
+#include "base/error.h"
 #include "operations/operations_internal.h"
 #include "view/cause.h"
 #include "view/operator.h"
@@ -16,18 +17,32 @@ static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
   return TRILHA_OK;
 }
 
+trilha_status trilha_operation_read_filter(const trilha_arguments *in, trilha_outbox_lanes_filter *ret_filter,
+                                           trilha_error *error) {
+  *ret_filter = (trilha_outbox_lanes_filter){.tenant_id = in->tenant,
+                                             .destination = in->destination,
+                                             .status = in->status,
+                                             .error_code = in->code,
+                                             .failed_before = in->before,
+                                             .limit = in->limit,
+                                             .by_place = in->all || in->after.data != NULL,
+                                             .cause = in->cause,
+                                             .message_type = in->message_type};
+  for (const char *name = NULL; in->wait_reason.data != NULL && (name == NULL || !trilha_text_is(in->wait_reason, name));)
+    if ((name = trilha_wait_reason_name(++ret_filter->wait_reason)) == NULL)
+      return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID",
+                              "the wait reason must be one that `trilha outbox lanes --by-cause` lists, such as "
+                              "lanes_failing or no_handler");
+  return trilha_operation_read_after(in->after, &ret_filter->after_place, error);
+}
+
 /* A page that was full has a next one, which may be empty. */
 trilha_status trilha_operation_lanes(trilha_operation_call *call, trilha_error *error) {
-  const trilha_arguments *in = &call->in;
-  trilha_outbox_lanes_filter filter = {.tenant_id = in->tenant,
-                                       .destination = in->destination,
-                                       .status = in->status,
-                                       .error_code = in->code,
-                                       .cause = in->cause,
-                                       .limit = trilha_operation_limit(call, TRILHA_OUTBOX_LANES_MAX),
-                                       .by_place = in->after.data != NULL};
+  trilha_outbox_lanes_filter filter;
   page p = {.call = call};
-  trilha_status status = trilha_operation_read_after(in->after, &filter.after_place, error);
+  trilha_status status = trilha_operation_read_filter(&call->in, &filter, error);
+  filter.limit = trilha_operation_limit(call, TRILHA_OUTBOX_LANES_MAX);
+  filter.with_wait_reasons = true;
   if (status == TRILHA_OK) status = trilha_outbox_lanes(call->outbox, &filter, add_lane, &p, error);
   trilha_view_next(&call->members, filter.by_place && p.count == filter.limit ? p.last : 0);
   return status;

@@ -26,6 +26,8 @@ enum {
   X(TEXT, status, .chars_max = 64) \
   X(TEXT, code, .chars_max = 255, .in_job = "error_code") \
   X(TEXT, cause, .chars_max = 2000) \
+  X(TEXT, wait_reason, .chars_max = 64, .in_command = "wait-reason") \
+  X(TEXT, message_type, .chars_max = 300, .in_command = "type") \
   X(TEXT, before, .chars_max = 64) \
   X(TEXT, since, .chars_max = 64) \
   X(TEXT, reconciliation, .chars_max = 2000) \

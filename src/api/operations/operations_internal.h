@@ -41,4 +41,8 @@ static inline int64_t trilha_operation_limit(const trilha_operation_call *call, 
   return call->in.limit == 0 ? TRILHA_OPERATION_ROWS_DEFAULT : call->in.limit < most ? call->in.limit : most;
 }
 
+/* The lanes that the arguments select. USAGE (FILTER_INVALID) for an unknown wait reason. */
+trilha_status trilha_operation_read_filter(const trilha_arguments *in, trilha_outbox_lanes_filter *ret_filter,
+                                           trilha_error *error) TRILHA_MUST_USE;
+
 #endif

@@ -110,15 +110,9 @@ static void add_tally(trilha_outbox_tally *sum, const trilha_outbox_tally *page)
 static trilha_status repair_many(repair *r, trilha_outbox_tally *tally, trilha_error *error) {
   trilha_operation_call *call = r->call;
   const trilha_arguments *in = &call->in;
-  trilha_outbox_lanes_filter selection = {.tenant_id = in->tenant,
-                                          .destination = in->destination,
-                                          .error_code = in->code,
-                                          .cause = in->cause,
-                                          .failed_before = in->before,
-                                          .limit = in->limit,
-                                          .by_place = in->all || in->after.data != NULL};
+  trilha_outbox_lanes_filter selection;
   r->operation.selection = &selection;
-  trilha_status status = trilha_operation_read_after(in->after, &selection.after_place, error);
+  trilha_status status = trilha_operation_read_filter(in, &selection, error);
   for (bool goes_on = true; goes_on && status == TRILHA_OK; goes_on = in->all && selection.after_place != 0) {
     trilha_outbox_tally page;
     r->heads.count = 0;

@@ -2,8 +2,8 @@
 #include "operations/operations_internal.h"
 
 #define ONE       "message_id destination user reason"
-#define MANY      "destination user reason cause|code|before"
-#define SELECTION "tenant limit after all dry_run "
+#define MANY      "destination user reason cause|code|before|wait_reason"
+#define SELECTION "tenant message_type limit after all dry_run "
 #define AGE       "retry_ms allow_old "
 #define RECONCILE "reconciliation override "
 #define AUDITED   "message_id user reason"
@@ -54,7 +54,7 @@ const trilha_operation trilha_operations[] = {
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-message.viewed", .has_rows = true, .is_list = true},
     {"listInboxConflicts", trilha_operation_conflicts, .takes = INBOX,
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-conflict.viewed", .has_rows = true, .is_list = true},
-    {"listLanes", trilha_operation_lanes, .takes = LANES "status",
+    {"listLanes", trilha_operation_lanes, .takes = LANES "status wait_reason message_type",
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},
     {"listDeadMessages", trilha_operation_dead_lanes, .takes = LANES,
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},

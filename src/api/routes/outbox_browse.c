@@ -79,7 +79,7 @@ static trilha_status list_blocked(trilha_call *call, trilha_outbox *outbox, void
   return end_rows(call, trilha_outbox_blocked(outbox, &filter, add_group, begin_rows(call), error));
 }
 
-/* Like the status, the groups name no tenant and no message, and are not audited. */
+/* The groups name no message, and like the breakers only paused or failing tenants. They are not audited. */
 void trilha_api_outbox_blocked(trilha_call *call) {
   trilha_parameter p[] = {{.name = "tenant"}, {.name = "by"}};
   for_tenant(call, p, sizeof p / sizeof p[0], NULL, list_blocked);
@@ -96,7 +96,7 @@ static trilha_status show_lane(trilha_call *call, trilha_outbox *outbox, void *u
     return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID",
                             "tenant, aggregate_type and aggregate_key are required");
   const trilha_outbox_lanes_filter filter = {
-      .tenant_id = p[0].text, .aggregate_type = p[1].text, .aggregate_key = p[2].text};
+      .tenant_id = p[0].text, .aggregate_type = p[1].text, .aggregate_key = p[2].text, .with_wait_reasons = true};
   return end_page(call, trilha_outbox_lanes(outbox, &filter, add_lane, begin_rows(call), error), "");
 }
 

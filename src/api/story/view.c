@@ -35,6 +35,7 @@ static void write_delivery(trilha_buffer *out, const trilha_story_delivery *deli
   trilha_json_put_number(out, "attempts", delivery->attempts);
   trilha_json_put_text(out, "due_at", delivery->due_at);
   trilha_json_put_text(out, "held", delivery->held);
+  trilha_json_put_string(out, "wait_reason", trilha_wait_reason_name(delivery->wait_reason));
   write_error(out, delivery);
 }
 

@@ -99,6 +99,12 @@ void trilha_view_blocked_group(trilha_buffer *out, const trilha_outbox_blocked_g
   trilha_json_put_text(out, "since", group->since);
   trilha_json_put_text(out, "error_text", group->error_text);
   trilha_json_put_text(out, "next_at", group->next_at);
+  trilha_json_put_string(out, "wait_reason", trilha_wait_reason_name(group->wait_reason));
+  trilha_json_put_text(out, "error_code", group->error_code);
+  if (group->wait_reason == TRILHA_WAIT_TENANT_PAUSED || group->wait_reason == TRILHA_WAIT_TENANT_OUTAGE)
+    trilha_json_put_text(out, "tenant_id", group->tenant_id);
+  if (trilha_text_is(group->code, "NO_HANDLER") && group->wait_reason == TRILHA_WAIT_NO_HANDLER)
+    trilha_json_put_text(out, "message_type", group->message_type);
   trilha_view_cause(out, group->cause);
 }
 

@@ -43,6 +43,8 @@ void trilha_view_lane(trilha_buffer *out, const trilha_outbox_lane *lane) {
   trilha_json_put_text(out, "failed_at", lane->failed_at);
   trilha_json_put_text(out, "held", lane->held);
   trilha_json_put_sequence(out, "place", lane->place);
+  if (lane->wait_reason != TRILHA_WAIT_NONE)
+    trilha_json_put_string(out, "wait_reason", trilha_wait_reason_name(lane->wait_reason));
 }
 
 void trilha_view_message(trilha_buffer *out, const trilha_outbox_entry *entry) {

@@ -1,15 +1,11 @@
-/* outbox/lanes: lists the lanes that have work, and the groups of blocked ones. */
+/* outbox/lanes: lists the lanes that have work. */
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
-#include "outbox/outbox.h"
-#include "store/operator.h"
-#include "trilha/browse.h"
+#include "outbox/waits.h"
 
 enum { LANES_DEFAULT = 100 };
 enum { PLACES = 64 }; /* a lane's place is its aggregate's id times this, plus its destination's number */
-
-/* --- lanes -------------------------------------------------------------------------------------------------------- */
 
 typedef enum wanted_hold { ANY_HOLD, ONLY_HELD, NOT_HELD } wanted_hold;
 
@@ -17,22 +13,34 @@ typedef enum wanted_hold { ANY_HOLD, ONLY_HELD, NOT_HELD } wanted_hold;
 typedef struct lane_page {
   trilha_outbox_lane_visit visit;
   void *user;
+  const trilha_outbox_lanes_filter *filter;
+  trilha_waits waits;
   wanted_hold hold;
+  int64_t created_before_us; /* of the head; 0: any */
   int64_t aggregate_id; /* 0: any */
   int64_t left;         /* lanes that may still be visited */
   int64_t rows, place;  /* of the last query: how many it returned, and the last one's place */
 } lane_page;
+
+static bool is_wanted(const lane_page *page, const trilha_outbox_lane *lane) {
+  const trilha_outbox_lanes_filter *f = page->filter;
+  int64_t created_us = 0;
+  if (page->hold == (lane->held.data == NULL ? ONLY_HELD : NOT_HELD)) return false;
+  if (f->message_type.data != NULL && !trilha_text_equal(f->message_type, lane->message_type)) return false;
+  if (f->wait_reason != TRILHA_WAIT_NONE && f->wait_reason != lane->wait_reason) return false;
+  return page->created_before_us == 0 ||
+         (trilha_timestamp_parse(lane->head_at, &created_us) && created_us < page->created_before_us);
+}
 
 static trilha_status visit_lane(void *user, const trilha_sql_lanes_row *row, trilha_error *err) {
   lane_page *page = user;
   page->rows++;
   page->place = row->place;
   if (page->aggregate_id != 0 && row->place / PLACES != page->aggregate_id) page->left = 0;
-  if (page->left == 0 || page->hold == (row->held.data == NULL ? ONLY_HELD : NOT_HELD)) return TRILHA_OK;
-  page->left--;
+  if (page->left == 0) return TRILHA_OK;
   char text[TRILHA_OUTBOX_NOTICE_SIZE];
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_outbox_lane lane = {.destination = row->destination,
+  trilha_outbox_lane lane = {.destination = row->destination,
                                    .tenant_id = row->tenant_id,
                                    .aggregate_type = row->aggregate_type,
                                    .aggregate_key = row->aggregate_key,
@@ -51,6 +59,9 @@ static trilha_status visit_lane(void *user, const trilha_sql_lanes_row *row, tri
                                    .place = row->place,
                                    .held = row->held,
                                    .cause = cause.id.data == NULL ? NULL : &cause};
+  lane.wait_reason = trilha_waits_reason_of(&page->waits, &lane);
+  if (!is_wanted(page, &lane)) return TRILHA_OK;
+  page->left--;
   return page->visit(page->user, &lane);
 }
 
@@ -79,14 +90,29 @@ static trilha_status check_filter(const trilha_outbox_lanes_filter *filter, int6
                           trilha_moment_expected(before));
 }
 
+/* For a filter that is applied to the rows. */
+static void read_all(trilha_sql_lanes_params *query) {
+  query->has_after_place = true;
+  query->limit = TRILHA_OUTBOX_LANES_MAX;
+}
+
+/* A head that is not dead keeps failing, so the time of its last failure would not tell it from a newer one. */
+static void select_by_reason(trilha_sql_lanes_params *query, lane_page *page) {
+  const trilha_wait_reason reason = page->filter->wait_reason;
+  if (reason == TRILHA_WAIT_NONE) return;
+  read_all(query);
+  if (reason == TRILHA_WAIT_DEAD || !query->has_before_us) return;
+  page->created_before_us = query->before_us;
+  query->has_before_us = false;
+}
+
 /* Selects the lanes that trilha_outbox_status() counts as ready, waiting or held, if the query asks for those. */
 static void select_by_hold(trilha_sql_lanes_params *query, lane_page *page) {
   const bool held = trilha_text_is(query->status, "held"), ready = trilha_text_is(query->status, "ready");
   if (!held && !ready && !trilha_text_is(query->status, "waiting")) return;
   page->hold = held ? ONLY_HELD : NOT_HELD;
   query->status = trilha_text_of(held ? NULL : ready ? "Pending" : "Failed");
-  query->has_after_place = true;
-  query->limit = TRILHA_OUTBOX_LANES_MAX;
+  read_all(query);
 }
 
 /* An aggregate's lanes have adjacent places. */
@@ -101,7 +127,7 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
                                   trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   const trilha_outbox_lanes_filter f = filter != NULL ? *filter : (trilha_outbox_lanes_filter){0};
-  lane_page page = {.visit = visit, .user = user, .left = f.limit > 0 ? f.limit : LANES_DEFAULT};
+  lane_page page = {.visit = visit, .user = user, .filter = &f, .left = f.limit > 0 ? f.limit : LANES_DEFAULT};
   if (page.left > TRILHA_OUTBOX_LANES_MAX) page.left = TRILHA_OUTBOX_LANES_MAX;
   trilha_sql_lanes_params query = {.tenant_id = f.tenant_id,
                                    .destination = f.destination,
@@ -115,56 +141,23 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
   trilha_status status = check_filter(&f, &query.before_us, error);
   if (status != TRILHA_OK) return status;
   select_by_hold(&query, &page);
+  select_by_reason(&query, &page);
+  if (f.message_type.data != NULL) read_all(&query);
   if (f.aggregate_key.data != NULL) {
     status =
         trilha_outbox_find_aggregate(outbox, f.tenant_id, f.aggregate_type, f.aggregate_key, &page.aggregate_id, error);
     if (status != TRILHA_OK || page.aggregate_id == 0) return status;
     select_aggregate(&query, &page);
   }
-  do {
+  /* An aggregate has the reason that the overview gives, which depends on other tenants' lanes too. */
+  const trilha_text tenant = page.aggregate_id == 0 ? f.tenant_id : (trilha_text){0};
+  if (f.with_wait_reasons || f.wait_reason != TRILHA_WAIT_NONE)
+    status = trilha_waits_read(outbox, tenant, TRILHA_WAITS_HEADS_MAX, &page.waits, error);
+  for (bool is_full = true; status == TRILHA_OK && page.left > 0 && is_full; is_full = page.rows == query.limit) {
     page.rows = 0;
     status = trilha_statement_on_outbox(outbox->store, trilha_sql_lanes(&query, visit_lane, &page), error);
     query.after_place = page.place;
-  } while (status == TRILHA_OK && page.left > 0 && page.rows == query.limit);
+  }
+  trilha_waits_done(&page.waits);
   return status;
-}
-
-/* --- groups ------------------------------------------------------------------------------------------------------- */
-
-typedef struct group_visitor {
-  trilha_outbox_blocked_visit visit;
-  void *user;
-  bool by_cause;
-} group_visitor;
-
-static trilha_status visit_group(void *user, const trilha_sql_blocked_row *row, trilha_error *err) {
-  const group_visitor *v = user;
-  char text[TRILHA_OUTBOX_NOTICE_SIZE];
-  const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_outbox_blocked_group group = {.destination = row->destination,
-                                             .state = row->state,
-                                             .code = row->code,
-                                             .lanes = row->lanes,
-                                             .since = row->since,
-                                             .error_text = trilha_outbox_advise_on_hidden(row->error_text, text),
-                                             .tenants = row->tenants,
-                                             .tenant_id = row->tenant_id,
-                                             .message_type = row->message_type,
-                                             .failing_since = row->failing_since,
-                                             .next_at = row->next_at,
-                                             .cause = v->by_cause ? &cause : NULL};
-  return v->visit(v->user, &group);
-}
-
-trilha_status trilha_outbox_blocked(trilha_outbox *outbox, const trilha_outbox_blocked_filter *filter,
-                                    trilha_outbox_blocked_visit visit, void *user, trilha_error *error) {
-  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  const trilha_outbox_blocked_filter f = filter != NULL ? *filter : (trilha_outbox_blocked_filter){0};
-  const trilha_sql_blocked_params params = {.tenant_id = f.tenant_id,
-                                            .limit = TRILHA_BROWSE_ROWS_MAX,
-                                            .by_cause = f.by_cause,
-                                            .heads_max = f.heads_max,
-                                            .has_heads_max = f.heads_max > 0};
-  group_visitor visitor = {visit, user, f.by_cause};
-  return trilha_statement_on_outbox(outbox->store, trilha_sql_blocked(&params, visit_group, &visitor), error);
 }

@@ -6,6 +6,7 @@ outbox_rooms = [dep_base, dep_json, dep_schema, dep_store]
 lib_outbox = static_library('trilha_outbox',
   files(
     'backfill.c',
+    'blocked.c',
     'breaker.c',
     'browse.c',
     'declare.c',
@@ -29,6 +30,7 @@ lib_outbox = static_library('trilha_outbox',
     'resend.c',
     'service.c',
     'upkeep.c',
+    'waits.c',
   ), import_schema,
   include_directories : [include_public, include_modules], dependencies : outbox_rooms)
 dep_outbox = declare_dependency(link_with : lib_outbox, include_directories : [include_public, include_modules],

@@ -239,8 +239,8 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
     operation.due_at = next->due_at;
     if (operate(outbox, &operation, discard, &own) == TRILHA_OK) {
       tally->done++;
-    } else if (strcmp(own.code, "LANE_NOT_DEAD") == 0) {
-      tally->passed++; /* that one somebody else has changed meanwhile */
+    } else if (strcmp(own.code, "LANE_NOT_DEAD") == 0 || strcmp(own.code, "MESSAGE_IN_FLIGHT") == 0) {
+      tally->passed++;
     } else {
       keep_first_failure(tally, next->id.data, &own, &first);
       goes_on = is_of_one_message(&own);
@@ -255,6 +255,8 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
 
 /* A bug is fixed for all its messages, so the retry of an exception also takes those that are not dead yet. */
 static trilha_text status_to_select(const trilha_outbox_lanes_filter *asked, bool discard) {
+  if (asked->wait_reason == TRILHA_WAIT_DEAD) return TRILHA_TEXT("DeadLettered");
+  if (asked->wait_reason != TRILHA_WAIT_NONE) return (trilha_text){0};
   if (discard && trilha_text_is(asked->error_code, "ROUTE_REMOVED")) return (trilha_text){0};
   const bool of_exception = asked->cause.data != NULL && !trilha_text_is(asked->cause, "none");
   return !discard && of_exception ? TRILHA_TEXT(TRILHA_LANES_RETRIABLE) : TRILHA_TEXT("DeadLettered");
@@ -266,6 +268,10 @@ static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bo
   trilha_outbox_lanes_filter asked = *each.selection;
   if (each.message_id.data != NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "set message_id or selection, not both");
+  if (!discard && asked.wait_reason != TRILHA_WAIT_NONE && asked.wait_reason < TRILHA_WAIT_DEAD)
+    return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID",
+                            "a retry does not end the wait reason %s: `trilha status` shows what does",
+                            trilha_wait_reason_name(asked.wait_reason));
   trilha_status status = trilha_outbox_check_repair(outbox, each.user, each.reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(asked.destination, error);
   if (status == TRILHA_OK) status = read_window(outbox, s, discard, error);

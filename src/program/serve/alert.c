@@ -96,19 +96,18 @@ static void count_finding(census *c, const trilha_finding *f) {
   /* A check that failed has a code and no kind. */
   if (is_away || f->level == TRILHA_FINDING_SKIPPED || (f->about.kind == NULL && f->about.code.data != NULL))
     *(of_log ? &c->log_unknown : &c->outbox_unknown) = true;
+  c->values[OUTBOX_DEAD] += f->about.dead;
   if (is_away)
     c->values[of_log ? STORE : OUTBOX]++;
   else if (trilha_finding_is(f, "dead_letters"))
     c->values[DEAD_LETTERS] += f->about.count;
   else if (trilha_finding_is(f, "cursor_invalid"))
     c->values[CURSOR] += f->about.count;
-  else if (trilha_finding_is(f, "lanes_dead"))
-    c->values[OUTBOX_DEAD] += f->about.count;
   else if (trilha_finding_is(f, "breaker_open") || trilha_finding_is(f, "tenant_failing"))
     c->values[OUTBOX_OUTAGE]++;
   else if (trilha_finding_is(f, "topic_failing"))
     c->topic_failing |= is_overdue(f->about.since);
-  else if (f->level == TRILHA_FINDING_PROBLEM || f->about.is_unknown)
+  else if ((f->level == TRILHA_FINDING_PROBLEM && !trilha_finding_is(f, "lanes_dead")) || f->about.is_unknown)
     c->values[HEALTH]++;
 }
 

@@ -24,7 +24,7 @@ export interface HealthFinding {
 /** Nothing is stuck, but it needs attention. */
 export type HealthWarning = Omit<HealthFinding, 'state'>;
 
-type Finding = HealthFinding & { level: string; count?: number | null };
+type Finding = HealthFinding & { level: string; dead?: number };
 
 interface Run {
   findings: Promise<Finding[] | undefined>;
@@ -99,7 +99,7 @@ export class Checks {
     const all = (await Promise.all(runs)).flat().filter(({ kind }) => kind !== 'dead_letters');
     const findings = all.filter(needsAction);
     const warnings = all.filter(({ level, state }) => level === 'warning' && state !== 'unknown');
-    const deadMessages = all.reduce((sum, { kind, count }) => sum + (kind === 'lanes_dead' ? Number(count) : 0), 0);
+    const deadMessages = all.reduce((sum, { dead = 0 }) => sum + dead, 0);
     return {
       ...(findings.length > 0 && { findings: findings.map((each) => ({ state: each.state, ...describe(each) })) }),
       ...(warnings.length > 0 && { warnings: warnings.map(describe) }),

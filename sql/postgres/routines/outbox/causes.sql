@@ -53,17 +53,16 @@ BEGIN
 END
 $$;
 
--- Dead, failing and held lanes by destination and code, with the tenant and the type that they share.
--- p_by_cause splits the dead and the failing ones by cause too. A lane whose handler threw then counts as failing
--- behind an open breaker too, unless the breaker lets only probes pass. A group's age counts from its first failure.
--- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
--- If more than p_heads_max lanes have failed with one code at a destination, their types and causes are not read.
+-- The facts from which the library derives why lanes wait: one row for the lanes of a tenant that share them.
+-- `state` is 'dead', 'failed' (also if that used no attempt, and while it is retried), 'crashed' or 'untried'. `cause`
+-- is 'none' for a failure without an exception. It is NULL, like the type, if more than p_heads_max lanes have failed
+-- with that code at the destination. The breaker is the destination's while that is down, and else the tenant's.
 -- No locks. Reads every lane, and again if some have failed.
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false,
-    p_heads_max bigint DEFAULT NULL)
-    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
-        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
-        cause text, error_class text, error_location text)
+CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
+    RETURNS TABLE (destination text, tenant_id text, state text, held text, error_code text, cause text,
+        error_class text, error_location text, message_type text, error_text text, lanes bigint, since timestamptz,
+        next_at timestamptz, has_worker boolean, is_down boolean, only_probes boolean, used_attempts boolean,
+        breaker_code text, breaker_since timestamptz, probe_at timestamptz)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
     -- The holds are computed once for each destination, not for each lane.
@@ -71,13 +70,16 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
         SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
         FROM {{p}}outbox_destination d
     ), hold AS MATERIALIZED (
-        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
+        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code,
+            d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL) AS is_down,
+            EXISTS (
+                SELECT FROM {{p}}outbox_worker w
+                WHERE w.holds ? d.name AND w.expected_by >= statement_timestamp() AND w.drain_at IS NULL) AS has_worker
         FROM {{p}}outbox_destination d
     ), grouped AS MATERIALIZED (
         SELECT g.*,
             CASE WHEN g.failed_at IS NOT NULL THEN concat(g.destination, g.state = 'X', g.error_code) END AS failure
-        FROM {{p}}outbox_lane_groups(p_tenant,
-            EXISTS (SELECT FROM hold h WHERE h.code IS NOT NULL OR (TABLE tenant_holds) -> h.name <> '{}')) g
+        FROM {{p}}outbox_lane_groups(p_tenant, true) g
     ), examined AS MATERIALIZED (
         SELECT g.failure
         FROM grouped g
@@ -85,9 +87,9 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
         GROUP BY g.failure
         HAVING p_heads_max IS NULL OR sum(g.lanes) <= p_heads_max
     ), lane AS (
-        SELECT h.name, h.code AS hold_of_all, l.*, l.failed_at IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
+        SELECT l.*,
             CASE
-                WHEN l.state = 'X' THEN NULL
+                WHEN l.state = 'X' THEN CASE WHEN h.code = 'ROUTE_REMOVED' THEN h.code END
                 WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
                 ELSE coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code)
             END AS held,
@@ -116,56 +118,79 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
             FROM grouped g
             WHERE g.failure IS NULL OR g.failure NOT IN (TABLE examined)) l
         JOIN hold h ON h.destination = l.destination OFFSET 0 -- keeps each subquery to one run for a lane
-    ), with_cause AS (
-        SELECT l.*, c.*,
-            c.cause IS NOT NULL AND l.held = 'BREAKER_OPEN' AND l.hold_of_all IS DISTINCT FROM 'BREAKER_OPEN'
-                AND NOT EXISTS (
-                    SELECT FROM {{p}}outbox_tenant_breaker t
-                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state = 'held')
-                AS is_retried,
-            CASE WHEN l.failed_at IS NOT NULL THEN least(l.failed_at, l.failing_since, (
-                SELECT a.at
-                FROM {{p}}outbox_attempt a
-                WHERE c.cause IS NOT NULL
-                    AND a.aggregate_id = l.aggregate_id
-                    AND a.aggregate_sequence = l.head_sequence
-                    AND a.destination = l.destination
-                    AND a.cause = c.cause
-                ORDER BY a.attempt
-                LIMIT 1)) END AS first_failed_at
+    ), merged AS (
+        SELECT l.destination, l.tenant_id,
+            CASE
+                WHEN l.state = 'X' THEN 'dead'
+                WHEN l.failed_at IS NOT NULL THEN 'failed'
+                WHEN l.attempts > 0 AND l.error_code IS NULL THEN 'crashed'
+                ELSE 'untried'
+            END AS state,
+            l.held, l.error_code,
+            CASE WHEN l.failed_at IS NULL OR l.aggregate_id IS NOT NULL THEN coalesce(c.cause, 'none') END AS cause,
+            min(c.error_class) AS error_class, min(c.error_location) AS error_location, l.message_type,
+            min(l.error_text COLLATE "C") AS error_text, sum(l.lanes)::bigint AS lanes,
+            min(CASE
+                WHEN l.failed_at IS NOT NULL THEN least(l.failed_at, l.failing_since, (
+                    SELECT a.at
+                    FROM {{p}}outbox_attempt a
+                    WHERE (c.cause IS NOT NULL OR l.error_code = 'NO_HANDLER')
+                        AND a.aggregate_id = l.aggregate_id
+                        AND a.aggregate_sequence = l.head_sequence
+                        AND a.destination = l.destination
+                        AND coalesce(a.cause, a.error_code) = coalesce(c.cause, l.error_code)
+                    ORDER BY a.attempt
+                    LIMIT 1))
+                WHEN l.due_at <= statement_timestamp() THEN l.due_at
+            END) AS since,
+            min(l.due_at) FILTER (WHERE l.state = 'R') AS next_at, max(l.attempts) > 0 AS used_attempts
         FROM lane l
         LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
-            CASE WHEN p_by_cause AND NOT l.is_unexamined THEN l.failed_at END) c ON true
-        WHERE l.state = 'X'
+            CASE WHEN l.aggregate_id IS NOT NULL THEN l.failed_at END) c ON true
+        WHERE l.state <> 'L'
             OR l.failed_at IS NOT NULL
+            OR l.due_at <= statement_timestamp()
             OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-            OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_at <= statement_timestamp()))
-        OFFSET 0 -- as above
-    ), blocked AS (
-        SELECT l.*, CASE WHEN l.is_retried THEN NULL ELSE l.held END AS hold
-        FROM with_cause l
+            OR l.destination IN (SELECT h.destination FROM hold h WHERE NOT h.has_worker)
+        GROUP BY 1, 2, 3, l.held, l.error_code, 6, l.message_type
     )
-    SELECT l.name,
-        CASE WHEN l.state = 'X' THEN 'dead' WHEN l.hold IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C"
-            AS group_state,
-        coalesce(l.hold, l.error_code) COLLATE "C" AS group_code,
-        sum(l.lanes)::bigint,
-        min(coalesce(l.first_failed_at, CASE WHEN l.due_at <= statement_timestamp() THEN l.due_at END)),
-        min(l.error_text COLLATE "C"),
-        count(DISTINCT l.tenant_id),
-        CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
-        CASE
-            WHEN min(l.message_type) = max(l.message_type) AND NOT bool_or(l.is_unexamined) THEN min(l.message_type)
-        END,
-        min(coalesce(l.first_failed_at, l.failing_since)) FILTER (WHERE l.attempts > 0 OR l.is_retried),
-        min(l.due_at) FILTER (WHERE l.state = 'R' AND l.hold IS NULL),
-        CASE WHEN p_by_cause AND l.hold IS NULL AND NOT l.is_unexamined THEN coalesce(l.cause, 'none') END COLLATE "C"
-            AS group_cause,
-        CASE WHEN min(l.cause) = max(l.cause) AND NOT bool_or(l.is_unexamined) THEN min(l.error_class) END,
-        CASE WHEN min(l.cause) = max(l.cause) AND NOT bool_or(l.is_unexamined) THEN min(l.error_location) END
-    FROM blocked l
-    GROUP BY l.name, group_state, group_code, group_cause
-    ORDER BY group_state, sum(l.lanes) DESC, l.name COLLATE "C", group_code NULLS FIRST, group_cause NULLS FIRST
+    SELECT h.name, l.tenant_id, l.state, l.held, l.error_code, l.cause, l.error_class, l.error_location,
+        l.message_type, l.error_text, l.lanes, l.since, l.next_at, h.has_worker,
+        h.is_down OR (h.code IN ('BREAKER_OPEN', 'ENDPOINT_GONE')) IS TRUE,
+        (h.code = 'BREAKER_OPEN' OR t.state = 'held') IS TRUE, l.used_attempts, coalesce(b.error_code, t.error_code),
+        coalesce(b.failing_since, t.failing_since), coalesce(b.probe_at, t.probe_at)
+    FROM merged l
+    JOIN hold h ON h.destination = l.destination
+    LEFT JOIN {{p}}outbox_breaker b ON b.destination = l.destination AND h.is_down AND p_tenant IS NULL
+    LEFT JOIN {{p}}outbox_tenant_breaker t
+        ON t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state IN ('open', 'held')
+$$;
+
+-- Dead, failing and held lanes by destination and code, and with p_by_cause by cause.
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false,
+    p_heads_max bigint DEFAULT NULL)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
+        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
+        cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT w.destination, CASE WHEN w.state = 'dead' THEN 'dead' WHEN x.hold IS NULL THEN 'failing' ELSE 'held' END,
+        coalesce(x.hold, w.error_code), sum(w.lanes)::bigint, min(w.since), min(w.error_text),
+        count(DISTINCT w.tenant_id), CASE WHEN min(w.tenant_id) = max(w.tenant_id) THEN min(w.tenant_id) END,
+        CASE WHEN min(w.message_type) = max(w.message_type) THEN min(w.message_type) END,
+        min(w.since) FILTER (WHERE w.used_attempts OR w.error_class IS NOT NULL),
+        min(w.next_at) FILTER (WHERE x.hold IS NULL), CASE WHEN p_by_cause AND x.hold IS NULL THEN w.cause END,
+        CASE WHEN p_by_cause AND min(w.cause) = max(w.cause) THEN min(w.error_class) END,
+        CASE WHEN p_by_cause AND min(w.cause) = max(w.cause) THEN min(w.error_location) END
+    FROM {{p}}outbox_waits(p_tenant, p_heads_max) w
+    LEFT JOIN LATERAL (
+        SELECT w.held AS hold
+        WHERE w.state <> 'dead'
+            AND NOT (p_by_cause AND w.error_class IS NOT NULL AND w.held = 'BREAKER_OPEN' AND NOT w.only_probes)) x
+        ON true
+    WHERE w.state <> 'untried' OR w.held IS NOT NULL
+    GROUP BY 1, 2, 3, 12
+    ORDER BY 2, 4 DESC, 1, 3, 12
     LIMIT p_limit
 $$;
 

@@ -412,7 +412,14 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_story_messages(p_ids jsonb, p_tenants jso
             WHEN m.aggregate_sequence > l.head_sequence THEN 'Pending'
             ELSE l.status
         END,
-        h.message_id, h.message_type, l.status, l.attempts::bigint,
+        h.message_id, h.message_type, l.status,
+        greatest(l.attempts, ( -- the lane's own count leaves out the failures behind an open breaker
+            SELECT max(a.attempt)
+            FROM {{p}}outbox_attempt a
+            WHERE l.failed_at IS NOT NULL
+                AND a.aggregate_id = l.aggregate_id
+                AND a.aggregate_sequence = l.head_sequence
+                AND a.destination = l.destination)),
         CASE WHEN l.state = 'R' AND NOT l.aside THEN l.due_at END, l.failed_at,
         CASE
             WHEN l.aside THEN l.error_code

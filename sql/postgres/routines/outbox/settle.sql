@@ -110,10 +110,10 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_hold(p_destination text) RETURNS text
         WHEN EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = d.name AND b.state <> 'ended')
             THEN 'BACKFILL_RUNNING'
         WHEN w.code <> '' THEN w.code
-        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all)
-            THEN 'BREAKER_OPEN'
         WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM {{p}}outbox_route r WHERE r.destination = d.destination)
             THEN 'ROUTE_REMOVED'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all)
+            THEN 'BREAKER_OPEN'
     END
     FROM {{p}}outbox_destination d, (
         SELECT min(o.holds ->> p_destination) AS code

@@ -359,16 +359,15 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS 
         SELECT jsonb_object_agg(t.tenant_id,
             CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
         FROM {{p}}outbox_tenant_breaker t
-        WHERE t.destination = d.destination AND t.state IN ('open', 'held')),
+        WHERE t.destination = d.destination AND t.state IN ('open', 'held') AND h.code <> 'ROUTE_REMOVED'),
         '{}')
         || coalesce((
             SELECT jsonb_object_agg(p.tenant_id, 'TENANT_PAUSED'::text)
             FROM {{p}}outbox_tenant_pause p
             WHERE p.destination = d.destination),
             '{}')
-    FROM {{p}}outbox_destination d
-    WHERE d.name = p_destination
-        AND coalesce({{p}}outbox_hold(p_destination), '') IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
+    FROM {{p}}outbox_destination d, coalesce({{p}}outbox_hold(p_destination), '') h (code)
+    WHERE d.name = p_destination AND h.code IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
 $$;
 
 -- The tenants that are paused or failing at a destination: paused ones first, then the oldest outages.

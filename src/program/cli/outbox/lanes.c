@@ -7,53 +7,15 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "cli/restore/notice.h"
+#include "cli/outbox/waits.h"
 
-/* The rows of a list of lanes, where it ends, and which holds were among them. */
+/* The rows of a list of lanes, and where it ends. */
 typedef struct lane_rows {
   trilha_cli_rows rows;
   trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
-  bool path, copy, ledger, gone, open, route, restore, paused, tenant, backfill, other;
+  trilha_cli_waits waits;
 } lane_rows;
-
-static void note_hold(lane_rows *l, trilha_text held) {
-  if (held.data == NULL) return;
-  bool *seen = trilha_text_is(held, "PATH_HELD")             ? &l->path
-               : trilha_text_is(held, "COPY_HELD")           ? &l->copy
-               : trilha_text_is(held, "ERASURE_NOT_APPLIED") ? &l->ledger
-               : trilha_text_is(held, "ENDPOINT_GONE")       ? &l->gone
-               : trilha_text_is(held, "BREAKER_OPEN")        ? &l->open
-               : trilha_text_is(held, "ROUTE_REMOVED")       ? &l->route
-               : trilha_text_is(held, "DISPATCH_HELD")       ? &l->restore
-               : trilha_text_is(held, "DESTINATION_PAUSED")  ? &l->paused
-               : trilha_text_is(held, "TENANT_PAUSED")       ? &l->tenant
-               : trilha_text_is(held, "BACKFILL_RUNNING")    ? &l->backfill
-                                                             : &l->other;
-  *seen = true;
-}
-
-/* Why held lanes are, and what ends it. */
-static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *l) {
-  if (l->paused)
-    trilha_cli_hint(
-        cli, "an operator paused the destination: `trilha outbox resume --destination NAME --reason TEXT` ends that",
-        "um operador pausou o destino: `trilha outbox resume --destination NAME --reason TEXT` encerra a pausa");
-  if (l->tenant)
-    trilha_cli_hint(cli, "an operator paused the tenant: `trilha outbox resume --tenant ID --reason TEXT` ends that",
-                    "um operador pausou o tenant: `trilha outbox resume --tenant ID --reason TEXT` encerra a pausa");
-  if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
-  if (l->copy) trilha_cli_hint(cli, SAY_HELD_COPY);
-  if (l->ledger) trilha_cli_hint(cli, SAY_HELD_LEDGER);
-  if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
-  if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
-  if (l->open) trilha_cli_hint_refusals(cli, outbox);
-  if (l->open) trilha_cli_hint_losses(cli, outbox);
-  if (l->restore) trilha_cli_hint(cli, SAY_HELD_RESTORE);
-  if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
-  if (l->backfill) trilha_cli_hint_backfills(cli, outbox);
-  if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
-}
 
 static void add_lane(trilha_cli_operation *o, const void *record) {
   const trilha_outbox_lane *lane = record;
@@ -61,7 +23,7 @@ static void add_lane(trilha_cli_operation *o, const void *record) {
   trilha_cli_rows *r = &l->rows;
   r->count++;
   l->last = lane->place;
-  note_hold(l, lane->held);
+  trilha_cli_waits_note(&l->waits, lane->wait_reason, lane->held);
   if (l->narrow != NULL) {
     trilha_cli_lanes_table_add(r->cli, l->narrow, lane);
     return;
@@ -91,7 +53,7 @@ static void print(trilha_cli_operation *o) {
     trilha_cli_lanes_table_print(o->cli, o->call.outbox, l->narrow);
   else
     trilha_cli_rows_end(&l->rows, TRILHA_OK, (trilha_cli_words){SAY_NO_LANES});
-  tell_holds(o->cli, o->call.outbox, l);
+  trilha_cli_waits_hint(o->cli, o->call.outbox, l->waits);
   if ((int64_t)l->rows.count >= limit || l->rows.count >= TRILHA_OUTBOX_LANES_MAX)
     trilha_cli_hint(o->cli, SAY_LANES_NEXT, (long long)(o->call.in.after.data != NULL ? l->last : 0));
 }
@@ -121,6 +83,7 @@ static const trilha_cli_option outbox_lanes_options[] = {
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
      {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
     {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only lanes of this cause", "só faixas desta causa"}},
+    WAIT_REASON("only lanes that wait for this reason, as --by-cause lists it", "só faixas que esperam por este motivo, como --by-cause o lista"),
     {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was thrown", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
     {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",

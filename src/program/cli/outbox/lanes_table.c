@@ -4,6 +4,7 @@
 #include "base/short_id.h"
 #include "cli/core/advice.h"
 #include "cli/core/ids.h"
+#include "cli/outbox/waits.h"
 
 enum { STATUS, DESTINATION, TENANT, AGGREGATE, BEHIND, ATTEMPTS, MESSAGE, CAUSE, COLUMNS };
 enum { WIDTH = 100 };
@@ -31,8 +32,9 @@ void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, 
   TRILHA_BUFFER_SCOPED aggregate = {0}, cause = {0};
   add_word(&aggregate, "", lane->aggregate_type);
   add_word(&aggregate, "/", lane->aggregate_key);
-  if (lane->held.data != NULL) trilha_buffer_add_string(&cause, cli->portuguese ? "RETIDA" : "HELD");
-  add_word(&cause, " ", lane->held);
+  const trilha_text hold = trilha_cli_hold_of(lane->wait_reason, lane->held);
+  if (hold.data != NULL) trilha_buffer_add_string(&cause, cli->portuguese ? "RETIDA" : "HELD");
+  add_word(&cause, " ", hold);
   add_word(&cause, "; ", lane->error_code);
   if (has_only_crashed(lane))
     add_word(&cause, "; ",

@@ -9,28 +9,11 @@
 #define SAY_NO_DESTINATIONS "no destinations", "nenhum destino"
 #define SAY_NO_HANDLERS     "no handlers", "ninguém trata eventos ou mensagens"
 #define SAY_NO_LANES        "nothing is waiting", "nada espera"
-#define SAY_HELD_PATH                                                                                           \
-  "PATH_HELD: another dispatcher delivers that type; stop it, then `trilha outbox take PATTERN --reason TEXT`", \
-      "PATH_HELD: outro despachante entrega esse tipo; pare-o, depois `trilha outbox take PATTERN --reason TEXT`"
-#define SAY_HELD_GONE                                                                                                  \
-  "ENDPOINT_GONE: the receiver answered 410; the tenant is probed until the endpoint is back or its URL is corrected", \
-      "ENDPOINT_GONE: o receptor respondeu 410; o tenant é sondado até o endpoint voltar ou a URL ser corrigida"
-#define SAY_HELD_OPEN                                                                                              \
-  "BREAKER_OPEN: the tenant or destination keeps failing; `trilha outbox breakers` shows why, and the next probe", \
-      "BREAKER_OPEN: o tenant ou o destino falha; `trilha outbox breakers` mostra por quê, e a próxima sondagem"
-#define SAY_HELD_ROUTE                                                                                                  \
-  "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox "         \
-  "discard ID --destination NAME --reason TEXT`",                                                                       \
-      "ROUTE_REMOVED: o destino não tem rota nem worker; inicie um worker para enviá-las, ou `trilha outbox discard " \
-      "ID --destination NAME --reason TEXT`"
 #define SAY_ROUTE_LEAVES_LANES                                                                                      \
   "warning: %lld lanes still have messages for %s, and any worker of that destination will send them; "             \
   "`trilha outbox lanes` lists them and `trilha outbox discard ID --destination NAME --reason TEXT` gives them up", \
       "aviso: %lld faixas ainda têm mensagens para %s, e qualquer worker desse destino as enviará; "              \
       "`trilha outbox lanes` as lista e `trilha outbox discard ID --destination NAME --reason TEXT` as descarta"
-#define SAY_HELD_OTHER                                                              \
-  "held: no worker of the destination is claiming lanes; see `trilha worker list`", \
-      "retida: nenhum worker do destino está pegando faixas; veja `trilha worker list`"
 #define SAY_AT_QUOTA                                                                                      \
   "%.*s is at its quota for %.*s: %lld lanes in flight of %lld allowed for one tenant, and more are due", \
       "%.*s atingiu sua cota em %.*s: %lld faixas em curso de %lld permitidas por tenant, e há outras esperando"
@@ -48,7 +31,8 @@
   "%lld would be changed; add --yes to apply", "%lld seriam alteradas; acrescente --yes para aplicar"
 #define SAY_LANES_CHANGED "%lld changed", "%lld alteradas"
 #define SAY_LANES_PASSED \
-  "; %lld were changed by somebody else meanwhile", "; %lld foram alteradas por outra pessoa nesse meio-tempo"
+  "; %lld were being sent, or were changed by somebody else meanwhile", \
+      "; %lld estavam em envio, ou foram alteradas por outra pessoa nesse meio-tempo"
 #define SAY_LANES_FAILED                                                                                \
   "; %lld failed, the first %s, and %lld were not tried: fix the cause and run the same command again", \
       "; %lld falharam, a primeira %s, e %lld não foram tentadas: corrija a causa e repita o comando"

@@ -11,6 +11,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/outbox/waits.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -22,7 +23,22 @@ static int check_needed(trilha_cli *cli, const trilha_cli_args *args, const char
 
 /* --- retry and discard ------------------------------------------------------------------------------------------- */
 
-static void warn_of_old(trilha_cli_operation *o) {
+/* A retry sends nothing while an earlier reason holds the destination's lanes. */
+static trilha_status note_hold(void *user, const trilha_outbox_blocked_group *group) {
+  trilha_cli_operation *o = user;
+  if (group->wait_reason < TRILHA_WAIT_DEAD && trilha_text_equal(group->destination, o->call.in.destination) &&
+      !trilha_text_is(group->code, "NO_HANDLER") && group->wait_reason != TRILHA_WAIT_TENANT_PAUSED)
+    trilha_cli_waits_note(o->context, group->wait_reason, group->code);
+  return TRILHA_OK;
+}
+
+static void warn_after_retry(trilha_cli_operation *o) {
+  trilha_cli_waits waits = {0};
+  o->context = &waits;
+  if (!o->cli->json && !o->call.in.dry_run &&
+      trilha_outbox_blocked(o->call.outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, note_hold, o, NULL) == TRILHA_OK)
+    trilha_cli_waits_hint(o->cli, o->call.outbox, waits);
+  o->context = NULL;
   if (trilha_cli_result(o, "old") > 0 && !o->call.in.allow_old)
     trilha_cli_say(
         o->cli,
@@ -102,7 +118,7 @@ int trilha_cli_retry_messages(trilha_cli *cli, const trilha_cli_args *args, cons
   trilha_cli_operation o = {cli,
                             id == NULL ? print_tally : print_one,
                             print_selected,
-                            warn_of_old,
+                            warn_after_retry,
                             .schema = schema,
                             .call.in = {.message_id = trilha_text_of(id),
                                         .destination = trilha_text_of(destination),
@@ -113,12 +129,12 @@ int trilha_cli_retry_messages(trilha_cli *cli, const trilha_cli_args *args, cons
 }
 
 static int discard_heads(trilha_cli *cli, const trilha_cli_args *args) {
-  const bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
+  const bool is_group = trilha_cli_has(args, "cause") || trilha_cli_has(args, "wait-reason");
+  const bool selects = is_group || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
   if ((args->operand_count > 0) == selects || (!selects && trilha_cli_has(args, "tenant")))
-    return trilha_cli_usage(cli, "name one message, or select dead ones by --cause, --code or --before",
-                            "indique uma mensagem, ou selecione dead letters com --cause, --code ou --before");
-  trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected,
-                            .call.in.all = trilha_cli_has(args, "cause")};
+    return trilha_cli_usage(cli, "name one message, or select some by --cause, --code, --before or --wait-reason",
+                            "indique uma mensagem, ou selecione algumas com --cause, --code, --before ou --wait-reason");
+  trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected, .call.in.all = is_group};
   return trilha_cli_operate(&o, args, selects ? "discardMessages" : "discardMessage");
 }
 
@@ -140,9 +156,9 @@ static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args 
   const int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
   if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
-      trilha_cli_has(args, "before") || trilha_cli_has(args, "tenant"))
-    return trilha_cli_usage(cli, "--all-of-type takes no message id, --tenant, --cause, --code or --before",
-                            "--all-of-type não aceita id de mensagem, --tenant, --cause, --code nem --before");
+      trilha_cli_has(args, "before") || trilha_cli_has(args, "tenant") || trilha_cli_has(args, "wait-reason"))
+    return trilha_cli_usage(cli, "--all-of-type takes no message id, --tenant, --cause, --code, --before or --wait-reason",
+                            "--all-of-type não aceita id de mensagem, --tenant, --cause, --code, --before nem --wait-reason");
   return trilha_cli_with_outbox(cli, args, discard_type);
 }
 
@@ -235,7 +251,8 @@ static const trilha_cli_option outbox_discard_options[] = {
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"discard it without checking what the destination has", "descartar sem conferir o que o destino tem"}},
     SELECTION,
-    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --cause, --code or --before: only this tenant's", "com --cause, --code ou --before: só as deste tenant"}},
+    WAIT_REASON("the heads that wait for this reason, dead or not, as `outbox lanes --by-cause` lists it; needs --yes", "as primeiras mensagens que esperam por este motivo, mortas ou não, como `outbox lanes --by-cause` o lista; exige --yes"),
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of a selection, only this tenant's", "de uma seleção, só as deste tenant"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
@@ -247,8 +264,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
                 "para que as seguintes sejam entregues. Antes, confira o que o destino sabe da mensagem e "
                 "registre isso."},
    .manual = "If the message may have been sent, a discard needs a receipt from after the failure, --reconciliation or "
-             "--override. --code and --before select up to 1,000 dead heads, or with --all every one. --code ROUTE_REMOVED selects the heads of "
-             "a destination that has no route and no worker. --all-of-type discards a type's messages as they reach the heads "
+             "--override. --code and --before select up to 1,000 dead heads, or with --all every one. With --wait-reason they select heads "
+             "that are not dead too, such as those of a cause that is still retried. --all-of-type discards a type's messages as they reach the heads "
              "of their lanes, and ends when none has come for five seconds. It needs a reconciliation only for a message whose "
              "last attempt failed in a handler or lost its worker. It cancels the delayed ones too, unless another destination gets them. "
              "It reaches all tenants. Without --yes it counts them, once for each destination, the waiting ones among 10,000 of each.",

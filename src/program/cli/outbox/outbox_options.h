@@ -31,6 +31,7 @@
    {"all dead letters of this cause, as --by-cause lists it; implies --all", "todas as dead letters desta causa, como --by-cause a lista; implica --all"}}, \
   {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL,                                                                      \
    {"go on until the whole selection is done, and show the progress", "continuar até o fim da seleção, e mostrar o progresso"}}
+#define WAIT_REASON(en, pt) {"wait-reason", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {en, pt}}
 #define SELECTION                                                                                                  \
   WHOLE_GROUP,                                                                                                     \
   {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"all dead letters with this error code", "todas as dead letters com este código de erro"}}, \

@@ -17,13 +17,19 @@ static void add_aggregate(trilha_buffer *out, const trilha_story_step *step) {
     trilha_buffer_add_format(out, " (%s)", step->tenant_id.data);
 }
 
+/* Whether something else than its own failure keeps the head from being sent. */
+static bool is_held(const trilha_story_delivery *one) {
+  return one->is_stuck && one->wait_reason != TRILHA_WAIT_NONE && one->wait_reason != TRILHA_WAIT_DEAD &&
+         one->wait_reason < TRILHA_WAIT_TOPIC_FAILING;
+}
+
 static trilha_text state_of(const trilha_cli *cli, const trilha_story_step *step, const trilha_story_delivery *one) {
   if (one == NULL)
     return trilha_text_of(trilha_cli_choose(cli, step->kind == TRILHA_STORY_EVENT
                                                      ? (trilha_cli_words){"In the log", "No log"}
                                                      : (trilha_cli_words){"No route", "Sem rota"}));
   if (one->dead_letter > 0) return TRILHA_TEXT("Dead letter");
-  if (one->held.data != NULL) return label_of(cli, TRILHA_TEXT("held"));
+  if (is_held(one)) return label_of(cli, TRILHA_TEXT("held"));
   return label_of(cli, one->is_stuck && one->head_id.data != NULL ? TRILHA_TEXT("waiting") : one->status);
 }
 
@@ -100,7 +106,7 @@ static void put_commands(const trilha_cli_targets *t, const trilha_story_step *s
   }
   if (one->error_code.data != NULL)
     put_command(t->cli, &advice, "trilha outbox show %s --errors --reason diagnosis", id);
-  if (one->held.data != NULL)
+  if (is_held(one))
     put_command(t->cli, &advice, "trilha status");
   else if (one->can_retry)
     put_command(t->cli, &advice, "trilha retry %s --destination %s --reason fixed", id, one->destination.data);
@@ -115,8 +121,10 @@ static void print_stuck(const trilha_cli_targets *t, const trilha_story_step *st
   put_part(cli, (trilha_cli_words){" to ", " para "}, one->destination);
   put_part(cli, (trilha_cli_words){" waits behind ", " espera atrás de "}, one->head_type);
   if (one->head_type.data != NULL) trilha_cli_tell(cli, ", which", ", que");
-  if (one->held.data != NULL)
-    put_part(cli, (trilha_cli_words){" is held by ", " está retida por "}, one->held);
+  if (is_held(one))
+    put_part(cli, (trilha_cli_words){" is held by ", " está retida por "},
+             one->wait_reason == TRILHA_WAIT_HELD ? one->held
+                                                  : trilha_text_of(trilha_wait_reason_name(one->wait_reason)));
   else if (one->attempts > 1)
     trilha_cli_tell(cli, " failed %lld times", " falhou %lld vezes", (long long)one->attempts);
   else
