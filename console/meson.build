@@ -16,6 +16,7 @@ console_files = files(
   'src/core/time.js',
   'src/core/texts.js',
   'src/core/view.js',
+  'src/core/waits.js',
   'src/core/words.js',
   'src/icon.svg',
   'src/index.html',

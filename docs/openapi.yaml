@@ -350,6 +350,8 @@ paths:
         - {name: destination, in: query, schema: {type: string}}
         - {name: status, in: query, schema: {type: string, examples: [Pending, Dispatching, Failed, DeadLettered, ready, waiting, held]}, description: 'one of these, or its label in English or Portuguese'}
         - {name: code, in: query, schema: {type: string}, description: of the head's last failure}
+        - {name: wait_reason, in: query, schema: {$ref: '#/components/schemas/WaitReason'}}
+        - {name: message_type, in: query, schema: {type: string}, description: of the head}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: 'pagination cursor: 0, then proximo of the previous page. The order is stable while lanes change'}
         - {name: cause, in: query, schema: {$ref: '#/components/schemas/Cause'}}
@@ -369,7 +371,7 @@ paths:
   /api/v1/outbox/{source}/retry:
     post:
       operationId: retryOutboxMessages
-      summary: Lists the matching dead heads, and retries them when dry_run is false
+      summary: Lists the matching heads, and retries them when dry_run is false
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       requestBody:
@@ -393,7 +395,7 @@ paths:
   /api/v1/outbox/{source}/discard:
     post:
       operationId: discardOutboxMessages
-      summary: Lists the matching dead heads, and discards them when dry_run is false
+      summary: Lists the matching heads, and discards them when dry_run is false
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       requestBody:
@@ -1511,13 +1513,13 @@ paths:
   /api/v1/outbox/{source}/blocked:
     get:
       operationId: groupBlockedLanes
-      summary: Dead, failing and held lanes by destination and code
+      summary: The waiting lanes by destination, reason and code
       description: >-
-        To list a group, pass its destination and code to the lanes route, with status DeadLettered or Failed unless the group is held.
+        To list a group, pass its destination and wait_reason to the lanes route, and unless it is held also its code and cause.
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, or the only tenant of the token'}
-        - {name: by, in: query, schema: {enum: [cause]}, description: 'splits the dead and the failing groups by cause. A lane whose handler threw then counts as failing behind an open breaker too, unless only probes are sent'}
+        - {name: by, in: query, schema: {enum: [cause]}, description: splits the dead and the failing groups by cause}
       responses:
         '200':
           description: At most 500 groups, dead ones first
@@ -2062,6 +2064,8 @@ components:
         fix: {type: [string, 'null'], description: A shell command}
         message_id: {type: string, description: One of the messages that failed}
         cause_id: {type: string, description: 'Selects these failures, as `cause` of a bulk action. Of a colony''s dead letters it selects those of the most frequent cause; if it is `none`, also pass the finding''s `cause` as `error`'}
+        message_type: {type: string, description: That no handler takes}
+        dead: {type: integer, description: How many of the counted lanes have a dead letter at their head}
         error_class: {type: string}
         error_location: {type: string}
         state: {enum: [fine, broken, unknown]}
@@ -2311,6 +2315,7 @@ components:
         cause: {$ref: '#/components/schemas/Cause', description: 'If a handler threw: the id that selects the failures with this class and location.'}
         error_class: {type: string, description: The class of the error that the handler threw.}
         error_location: {type: string, description: Where in the code it was thrown.}
+        wait_reason: {type: string, description: "Why it waits, such as 'no_handler' or 'lanes_failing'; absent while it only takes its turn."}
     OutboxLanes:
       type: object
       required: [linhas, proximo]
@@ -2336,8 +2341,8 @@ components:
         old: {type: integer, minimum: 1, description: 'of a retry: heads older than the retry window, which are selected only with allow_old'}
         next: {type: string, description: 'pass it as after; absent on the last page'}
     OutboxRetryMany:
-      description: With cause, code or before
-      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}]
+      description: With cause, code, before or wait_reason
+      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}, {required: [wait_reason]}]
       type: object
       required: [destination, reason]
       additionalProperties: false
@@ -2346,6 +2351,8 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         tenant: {type: string, minLength: 1, maxLength: 255}
         code: {type: string, minLength: 1, maxLength: 255}
+        wait_reason: {$ref: '#/components/schemas/WaitReason', description: 'takes the heads that wait for this reason, dead or not. Unless it is lanes_dead, before then means their creation'}
+        message_type: {type: string, minLength: 1, maxLength: 300}
         before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
@@ -2353,8 +2360,8 @@ components:
         cause: {$ref: '#/components/schemas/Cause'}
         after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
     OutboxDiscardMany:
-      description: With cause, code or before
-      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}]
+      description: With cause, code, before or wait_reason
+      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}, {required: [wait_reason]}]
       type: object
       required: [destination, reason]
       additionalProperties: false
@@ -2363,6 +2370,8 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         tenant: {type: string, minLength: 1, maxLength: 255}
         code: {type: string, minLength: 1, maxLength: 255}
+        wait_reason: {$ref: '#/components/schemas/WaitReason', description: 'takes the heads that wait for this reason, dead or not. Unless it is lanes_dead, before then means their creation'}
+        message_type: {type: string, minLength: 1, maxLength: 300}
         before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
@@ -3247,18 +3256,25 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/OutboxDestination'}}
+    WaitReason:
+      description: The first reason for which a lane waits, which is also the kind of its finding. Later releases may add some
+      enum: [copy_held, destination_paused, tenant_paused, no_worker, lanes_held, no_handler, lanes_dead, handler_refused, handler_moving, breaker_open, tenant_failing, topic_failing, lanes_failing, handler_crashed, rate_limited]
     BlockedGroup:
       type: object
-      required: [destination, state, code, lanes, since, error_text]
+      required: [destination, state, code, lanes, since, error_text, wait_reason, error_code]
       additionalProperties: false
       properties:
         destination: {type: string}
         state: {enum: [dead, failing, held]}
-        code: {type: [string, 'null'], description: 'the error code or the reason for the hold; null after an expired lease'}
+        code: {type: [string, 'null'], description: 'the error code, or that of the hold; null after an expired lease, and for untried lanes that lack a worker or wait for a rate limit'}
+        wait_reason: {$ref: '#/components/schemas/WaitReason'}
+        error_code: {type: [string, 'null'], description: 'that belongs to error_text, also in a held group'}
+        tenant_id: {type: [string, 'null'], description: 'the paused or failing tenant; null for those after the first ten'}
+        message_type: {type: [string, 'null'], description: that no handler takes}
         lanes: {type: integer, minimum: 0}
         since: {$ref: '#/components/schemas/MaybeTime', description: 'the earliest last failure or due time of these lanes'}
         error_text: {type: [string, 'null'], description: 'of one of the lanes'}
-        next_at: {$ref: '#/components/schemas/MaybeTime', description: the next try of failing lanes}
+        next_at: {$ref: '#/components/schemas/MaybeTime', description: the next try or probe}
         cause: {$ref: '#/components/schemas/Cause'}
         error_class: {type: string}
         error_location: {type: string}
@@ -3372,12 +3388,12 @@ components:
         deliveries: {type: array, items: {$ref: '#/components/schemas/StoryDelivery'}, description: 'a message''s destinations, or an event''s unresolved dead letters'}
     StoryDelivery:
       type: object
-      required: [destination, status, stuck, can_retry, dead_letter, head_id, head_type, head_status, attempts, due_at, held, error_code]
+      required: [destination, status, stuck, can_retry, dead_letter, head_id, head_type, head_status, attempts, due_at, held, wait_reason, error_code]
       additionalProperties: false
       properties:
         destination: {type: string, description: or the dead letter's colony}
         status: {type: string, description: 'of the message or the dead letter, or `delayed`'}
-        stuck: {type: boolean, description: 'it has failed, is held, or waits behind such a message'}
+        stuck: {type: boolean, description: its lane waits for another reason than a limit}
         dead_letter: {type: [string, 'null'], description: its number}
         head_id: {type: [string, 'null'], description: 'the head of its lane, if that is another message; the members below then describe the head'}
         head_type: {type: [string, 'null']}
@@ -3386,6 +3402,7 @@ components:
         attempts: {type: integer}
         due_at: {type: [string, 'null']}
         held: {type: [string, 'null']}
+        wait_reason: {type: [string, 'null'], description: as of its lane}
         error_code: {type: [string, 'null']}
         error_class: {type: string}
         error_location: {type: string}

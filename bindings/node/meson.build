@@ -62,6 +62,7 @@ if get_option('tests')
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['deployments', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['handler-limits', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['waits', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['schedules', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
@@ -79,10 +80,10 @@ if get_option('tests')
     ['package', ['sqlite'], ['node', 'processes']],
   ]
     foreach store : program[1]
-      foreach suffix, part : parts[{'crashes' : 3, 'deployments' : 2}.get(program[0], 1)]
+      foreach suffix, part : parts[{'crashes' : 3, 'deployments' : 2, 'waits' : 3}.get(program[0], 1)]
         test('node-@0@-@1@@2@'.format(program[0], store, suffix), find_program('scripts/test'), args : [files('test' / program[0] + '.test.ts'), node_addon],
           env : node_env + part + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
-          protocol : 'tap', suite : program[2], depends : [exe_trilha, node_linger], timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120)
+          protocol : 'tap', suite : program[2], depends : [exe_trilha, node_linger], timeout : program[0] in ['crashes', 'routes', 'deployments', 'waits'] ? 300 : 120)
       endforeach
     endforeach
   endforeach

@@ -3,6 +3,7 @@
 //   url         the database, whose outbox is outbox_shop
 //   relay       deliver. The handler fails until the file fixed-KEY exists, and for good if KEY begins with "dead".
 //               A KEY that begins with "range" meets a second bug
+//   removed     a later build, which has another handler and none for orders
 //   defaults    keep the relay's default backoff
 //   down        the URL of a closed port, which the handler calls for a KEY that begins with "call"
 //   billing     a second module issues an invoice for each order, whose shipment fails until the file shippable exists. The value is the path of pg
@@ -81,6 +82,7 @@ export class Application {
     let ended = false;
     const closed = once(child, 'close').then(() => (ended = true));
     cleanups.push(() => child.kill('SIGKILL') && closed);
+    app.stop = () => child.kill() && closed;
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (app.output += chunk));
     await until(() => ended || (app.origin = /listening on: (\S+)\n/.exec(app.output)?.[1]));
     if (ended) throw new Error(app.output);

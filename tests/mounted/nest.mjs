@@ -63,9 +63,10 @@ async function adapter() {
 }
 
 const guards = settings.bearer || settings.without === 'policy' ? 'global' : [StaffGuard];
+const handlers = settings.removed ? { mail: ship } : { shop: bill, ...(pool && { billing: issue }) };
 const imports = [
   EventBusModule.forRoot({ store: settings.url, eventLog: Boolean(settings.log) }),
-  OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers: { shop: bill, ...(pool && { billing: issue }) }, ...backoff } : false }),
+  OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers, ...backoff } : false }),
   ...(pool ? [OutboxModule.register({ schema: 'outbox_billing', relay: { handlers: { shop: ship }, ...backoff } })] : []),
   TrilhaConsoleModule.register({
     guards: settings.without === 'guards' ? undefined : guards,
@@ -79,6 +80,7 @@ const app = await NestFactory.create({ module: class Shop {}, imports, providers
   abortOnError: false, rawBody: settings.parser === 'raw', bodyParser: settings.parser !== 'text' });
 app.setGlobalPrefix('app', { exclude: settings.unprefixed ? ['trilha'] : [] });
 app.enableVersioning({ type: VersioningType.URI, defaultVersion: '2' });
+app.enableShutdownHooks();
 app.enableCors({ origin: true, credentials: true });
 app.use(helmet({ contentSecurityPolicy: { useDefaults: false, directives: { defaultSrc: ["'none'"] } } }));
 

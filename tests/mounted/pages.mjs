@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { CORRELATION, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from '../program/console/site.mjs';
-import { Application, Database, HOST, OPERATOR, OUTBOX, PROGRAM, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
+import { Application, Database, HOST, OPERATOR, OUTBOX, PROGRAM, SOURCE, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
 
 const browser = shared(async () => {
   const launched = await launchBrowser();
@@ -128,7 +128,67 @@ async function retryTwoBugs(store) {
   assert.deepEqual((await findings()).map(({ count, cause_id: cause }) => [count, cause]), [[8, found[0].cause_id]]);
 }
 
+/** Confirms the open dialog of Discard all, and returns how many messages it discarded. */
+async function discardAll(page, count) {
+  await see(page, new RegExp(`Discard ${count} messages?`));
+  await page.getByLabel('without checking').check();
+  await page.getByLabel('Reason').fill('orders cancelled');
+  assert.deepEqual(await violations(page), []);
+  await button(page.locator('dialog'), 'Discard').click();
+  return Number(/Discarded: (\d+)/.exec(await page.getByText('Discarded: ').last().innerText())[1]);
+}
+
 export default {
+  async a_handler_that_a_deployment_removes_is_one_finding_whose_remedy_ends_it() {
+    const { app: first, ids } = await failUntilBreakerOpens('postgresql', keys('removed', 2)), { database } = first;
+    await inPage(first, OPERATOR, async (page) => {
+      await until(async () => (await first.get(`${OUTBOX}/messages/${ids[0]}/attempts`)).linhas.length > 2);
+      await show(page, `story?source=${SOURCE}&id=${ids[0]}`);
+      const outcome = await page.locator('div.outcome').first().innerText();
+      assert.match(outcome, /([3-9]|\d\d) attempts.*(InvalidOperationException|Error) in/s);
+      assert.doesNotMatch(outcome, /Held|by itself/);
+    });
+    await first.stop();
+    // .NET keeps the destination for another type, and NestJS loses it.
+    database.outbox(HOST === 'aspnet' ? 'route shop.invoice.issued shop' : 'route shop.invoice.issued mail');
+    database.outbox('route --remove shop.order.placed shop');
+    const app = await Application.start(database, { relay: true, defaults: true, removed: true });
+    const findings = async () => (await app.get('/api/v1/overview')).findings.filter(({ destination }) => destination === 'shop');
+    await until(async () => (await findings()).map(({ kind, count }) => `${kind} ${count}`).join() === 'no_handler 2');
+    await inPage(app, OPERATOR, async (page) => {
+      const issue = page.locator('li.issue', { hasText: 'no handler takes' });
+      await link(issue, 'Show messages').click();
+      await page.getByRole('row').filter({ hasText: 'order / removed' }).nth(1).waitFor();
+      for (const route of ['lanes', `story?source=${SOURCE}&id=${ids[0]}`, `message?source=${SOURCE}&id=${ids[0]}`]) {
+        await show(page, route);
+        await see(page, 'No handler takes this type here');
+        assert.equal(await page.getByRole('button', { name: /^Retry/ }).count(), 0, route);
+        assert.deepEqual(await violations(page), []);
+      }
+      await show(page, 'workers');
+      if (HOST !== 'aspnet') await see(page.getByRole('row').filter({ has: link(page, 'shop') }), 'No handler');
+      await show(page, '');
+      await save(page, 'removed-overview');
+      assert.deepEqual([await page.getByText('by itself').count(), await button(page, 'Retry all').count()], [0, 0]);
+      // A message that is being offered to the handlers is passed over.
+      for (let left = 2; left > 0; left -= await discardAll(page, left)) await button(issue, 'Discard all').click();
+    });
+    assert.deepEqual([await findings(), await Promise.all(ids.map((id) => app.statusOf(id)))], [[], ['Discarded', 'Discarded']]);
+  },
+
+  async discard_all_takes_a_cause_that_is_still_retried_and_leaves_the_others() {
+    const app = await Application.start(new Database('sqlite'), { relay: true }), ids = [];
+    for (const key of ['range-kept', 'dead-kept', 'given-up-1', 'given-up-2']) ids.push(await app.fail('acme', key));
+    await inPage(app, OPERATOR, async (page) => {
+      await button(page.locator('li.issue', { hasText: /2 messages (failed|keep failing)/ }), 'Discard all').click();
+      assert.equal(await discardAll(page, 2), 2);
+    });
+    const statuses = await Promise.all(ids.map((id) => app.statusOf(id)));
+    assert.deepEqual([statuses[0] === 'Discarded', ...statuses.slice(1)], [false, 'DeadLettered', 'Discarded', 'Discarded']);
+    const [entry] = (await app.get(`${OUTBOX}/messages/${ids[2]}/operations`)).linhas;
+    assert.deepEqual([entry.action, entry.user, entry.reason], ['trilha.outbox-message.discarded', 'ana', 'orders cancelled']);
+  },
+
   async an_orders_story_leads_to_its_stuck_message_in_another_module() {
     const database = new Database('postgresql');
     database.outbox('route shop.order.placed billing');

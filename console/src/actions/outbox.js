@@ -22,6 +22,7 @@ const target = (v) =>
   facts(
     [t('Message', 'Mensagem'), code(v.id)],
     [t('Destination', 'Destino'), v.destination],
+    [t('Type', 'Tipo'), code(v.message_type)],
     [t('Cause', 'Causa'), causeView(v)],
     [t('Error', 'Erro'), code(v.code)],
     ['Tenant', v.tenant],
@@ -82,10 +83,10 @@ const groupSize = (v) => (counted(v) > 0 ? messages(counted(v)) : t('these messa
 
 /** @param {Values} v @param {string} amount */
 const waitingBehind = (v, amount) =>
-  v.code === 'ROUTE_REMOVED'
+  v.wait_reason === 'no_handler' || v.wait_reason === 'no_worker'
     ? t(
-        `Waiting behind, and held until you repeat this: ${amount}.`,
-        `À espera, e retidas até você repetir isto: ${amount}.`,
+        `Waiting behind, and not discarded with them: ${amount}.`,
+        `À espera, e não descartadas com elas: ${amount}.`,
       )
     : t(`Waiting behind, and sent next: ${amount}.`, `À espera, e enviadas em seguida: ${amount}.`);
 
@@ -98,14 +99,15 @@ function bulk(v, verb) {
       destination: v.destination,
       code: v.code,
       cause: v.cause,
+      wait_reason: v.wait_reason,
+      message_type: v.message_type,
       tenant: v.tenant,
       before: v.before,
       ...members,
     });
   return {
     async preview(progress) {
-      // Messages without a route have not failed, so a time would select none.
-      v.before = v.code === 'ROUTE_REMOVED' ? '' : new Date(now()).toISOString();
+      v.before = new Date(now()).toISOString();
       const sum = { recent: 0, old: 0, behind: 0, unreconciled: 0 };
       for (let after = '0'; after && progress(sum.recent + sum.old);) {
         const page = await send({ after, limit: BULK_ROWS, ...DRY_RUN });

@@ -92,6 +92,8 @@ export const STATES = new Map(
     paused: ['Paused', 'Pausado', 'warn'],
     running: ['Running', 'Em execução', 'good'],
     draining: ['Draining', 'Encerrando', 'warn'],
+    no_worker: ['No worker', 'Sem worker', 'bad'],
+    no_handler: ['No handler', 'Sem handler', 'bad'],
     silent: ['Silent', 'Sem sinal', 'bad'],
     open: ['Breaker open', 'Circuito aberto', 'bad'],
     ativo: ['Active', 'Ativo', 'good'],
@@ -123,55 +125,4 @@ export const STATES = new Map(
 export function stateName(name) {
   const [english, portuguese] = STATES.get(name) ?? [name, name];
   return t(english, portuguese);
-}
-
-/** Why lanes are held, and what ends it. @param {string | null | undefined} code */
-export function heldBecause(code) {
-  switch (code) {
-    case 'BREAKER_OPEN':
-      return t(
-        'The tenant or the destination keeps failing. An outage ends by itself; a refused credential or address does not.',
-        'O tenant ou o destino continua falhando. Uma queda passa sozinha; uma credencial ou um endereço recusado, não.',
-      );
-    case 'ENDPOINT_GONE':
-      return t(
-        'The webhook answered 410. Restore the endpoint, or correct its URL.',
-        'O webhook respondeu 410. Restaure o endpoint ou corrija a URL.',
-      );
-    case 'PROCESS_BLOCKED':
-      return t(
-        'The application’s event loop or thread pool is blocked. Look for synchronous work, or restart it.',
-        'O event loop ou o pool de threads da aplicação está bloqueado. Procure trabalho síncrono, ou reinicie-a.',
-      );
-    case 'ROUTE_REMOVED':
-      return t(
-        'The destination has no route and no worker. Start a worker, or discard the messages.',
-        'O destino não tem rota nem worker. Inicie um worker ou descarte as mensagens.',
-      );
-    case 'PATH_HELD':
-      return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
-    case 'COPY_HELD':
-      return t(
-        'This database looks like a copy, which has inherited the message. In production, “trilha restore acknowledge” sends it. In a copy, “trilha restore detach” deletes it.',
-        'Este banco parece uma cópia, que herdou a mensagem. Na produção, “trilha restore acknowledge” a envia. Em uma cópia, “trilha restore detach” a exclui.',
-      );
-    case 'ERASURE_NOT_APPLIED':
-      return t(
-        'The database may lack erasures of the ledger. “trilha subject ledger” shows them, and how to go on.',
-        'Podem faltar no banco apagamentos do livro. “trilha subject ledger” os mostra, e como prosseguir.',
-      );
-    case 'DISPATCH_HELD':
-      return t('A restore is in progress.', 'Há uma restauração em andamento.');
-    case 'BACKFILL_RUNNING':
-      return t(
-        'The destination is new, and its stored messages are being queued.',
-        'O destino é novo, e suas mensagens armazenadas estão sendo enfileiradas.',
-      );
-    case 'TENANT_PAUSED':
-      return t('An operator paused the tenant.', 'Um operador pausou o tenant.');
-    case 'DESTINATION_PAUSED':
-      return t('An operator paused the destination.', 'Um operador pausou o destino.');
-    default:
-      return t('The transport accepts nothing at present.', 'O transporte não aceita nada no momento.');
-  }
 }

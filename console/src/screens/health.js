@@ -6,15 +6,9 @@ import { causeValues } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { has, href, state } from '../core/state.js';
 import { badge, code, e, errorText, h, link, note, prose } from '../core/view.js';
-import { age, heldBecause, now, relative, t } from '../core/words.js';
+import { selectionOf } from '../core/waits.js';
+import { age, now, relative, t } from '../core/words.js';
 
-const LANE_STATUS = new Map([
-  ['lanes_dead', 'DeadLettered'],
-  ['lanes_failing', 'Failed'],
-  ['no_handler', 'Failed'],
-  ['handler_refused', 'Failed'],
-  ['topic_failing', 'Failed'],
-]);
 const ABOUT_WORKERS = new Set([
   'no_worker',
   'destination_paused',
@@ -33,16 +27,24 @@ const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' 
 export const useOverview = (points = '1') =>
   use(`${V1}/overview`, { points }, has('service') ? 3000 : 15_000, state.language);
 
+/** The lanes of a finding about one group of them. Without an id, its class is only that of an example.
+ * @param {Finding} finding */
+const lanesOf = (finding) =>
+  selectionOf({
+    ...finding,
+    wait_reason: finding.kind ?? '',
+    destination: finding.destination ?? '',
+    cause: finding.cause_id,
+    error_class: finding.cause_id && finding.error_class,
+  });
+
 /** The screen that has the details. @param {Finding} finding */
 function details(finding) {
-  const { kind, source, destination, tenant, colonia, instance, code: errorCode, cause_id: cause } = finding;
-  const status = LANE_STATUS.get(kind ?? '');
-  // A failure behind an open breaker uses no attempt, so its lane has another status.
-  if (source && destination && cause && finding.error_class && status === 'Failed')
-    return href('lanes', { source, tenant, destination, code: errorCode, cause });
+  const { kind, source, destination, tenant, colonia, instance } = finding;
   if (source && ABOUT_WORKERS.has(kind ?? '')) return href('workers', { source });
-  if (source && destination)
-    return href('lanes', { source, tenant, destination, status, code: status && errorCode, cause: status && cause });
+  if (source && destination && finding.check === 'lanes' && kind && kind !== 'backlog_late' && kind !== 'handler_crashed')
+    return href('lanes', { source, ...lanesOf(finding), error_class: null, error_location: null });
+  if (source && destination) return href('lanes', { source, tenant, destination });
   if (source && kind === 'inbox_conflict') return href('inbox', { source });
   if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
   if (instance && has('service')) return href('service');
@@ -61,12 +63,12 @@ function remedy(finding, name) {
   const to = { source: source ?? '', destination: destination ?? '' },
     // Without an id, the class is only the most frequent one.
     thrown = causeValues(finding.cause_id ? { ...finding, cause: finding.cause_id } : {}),
-    lanes = { ...to, ...thrown, code: cause ?? '', tenant: tenant ?? '' },
+    lanes = { ...to, ...lanesOf(finding) },
     colony = { colonia: colonia ?? '' },
     letters = { ...colony, status: finding.kind === 'dead_letters' ? 'pendente' : 'failed_permanent' },
     where = { instance: instance ?? '', part: part ?? '' };
   switch (name) {
-    // Without a code the dialogs would select the dead lanes of every cause.
+    // Without a code the dialogs would select the lanes of every cause.
     case 'retry_lanes':
       return cause && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', lanes);
     case 'discard_lanes':
@@ -164,18 +166,3 @@ export const nextTry = (time) =>
     t('Next try: ', 'Próxima tentativa: '),
     Date.parse(time) > now() + 1000 ? relative(time) : t('now', 'agora'),
   );
-
-/** Why lanes are held, and what ends it. @param {string} source @param {string} destination @param {string | null} hold @param {string} [tenant] */
-export function heldReason(source, destination, hold, tenant) {
-  const findings = hold === 'BREAKER_OPEN' ? (useOverview().data?.findings ?? []) : [];
-  const outages = findings.filter(
-    (one) =>
-      (one.kind === 'breaker_open' || one.kind === 'tenant_failing') &&
-      one.source === source &&
-      one.destination === destination &&
-      (!tenant || (one.tenant ?? tenant) === tenant),
-  );
-  return outages.length > 0
-    ? outages.map((one) => [e('div', one.headline), causeOf(one.code, one.cause), nextTry(one.next_at)])
-    : heldBecause(hold);
-}

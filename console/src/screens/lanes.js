@@ -26,47 +26,54 @@ import {
   tabs,
   when,
 } from '../core/view.js';
+import { holdOf, selectionOf, waitState } from '../core/waits.js';
 import { age, messages, t } from '../core/words.js';
-import { heldReason, nextTry } from './health.js';
+import { nextTry } from './health.js';
 import { canRetry, laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
-/** @param {string} source @param {BlockedGroup} group @param {string} [tenant] */
-const groupHref = (source, group, tenant) =>
-  href('lanes', {
-    source,
-    tenant,
-    destination: group.destination,
-    code: group.code,
-    cause: group.cause,
-    status: { dead: 'DeadLettered', failing: group.error_class ? null : 'Failed', held: null }[group.state],
-  });
-
 /** @param {OutboxLane} lane */
-const laneState = (lane) => (lane.held && lane.status !== 'DeadLettered' ? 'held' : lane.status);
+const laneState = (lane) => waitState(lane, lane.status);
 
-/** A pause or a removed route also holds messages that never met the exception. @param {BlockedGroup} group */
-const sharedCause = (group) => (group.state !== 'held' || group.code === 'BREAKER_OPEN' ? group : {});
+/** @param {BlockedGroup} group */
+const lanesOf = (group) =>
+  selectionOf({
+    ...group,
+    tenant: group.tenant_id ?? currentTenant(),
+    code: group.error_class ? group.error_code : group.code,
+  });
 
 /** @param {string} source @param {BlockedGroup} group */
 function groupButtons(source, group) {
-  const values = {
-    source,
-    destination: group.destination,
-    code: group.code ?? '',
-    tenant: currentTenant() ?? '',
-    ...causeValues(sharedCause(group)),
-  };
+  const values = { source, ...lanesOf(group) },
+    reason = group.wait_reason,
+    isOneCause = values.code && values.cause && reason !== 'lanes_held' && reason !== 'copy_held';
   return [
-    (group.state === 'dead' || (group.state === 'failing' && group.error_class)) &&
-      group.code &&
-      actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
-    ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') &&
+    isOneCause && reason !== 'no_worker' && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
+    (isOneCause || reason === 'no_handler') &&
       actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
-    group.state === 'held' &&
+    holdOf({ wait_reason: reason, held: group.code }) &&
+      reason !== 'no_handler' &&
       state.me.all_tenants &&
-      (group.code === 'TENANT_PAUSED'
+      (reason === 'tenant_paused'
         ? link(href('tenants', { source }), t('Open the tenants', 'Ver os tenants'))
         : link(href('workers', { source }), t('Open the destination', 'Ver o destino'))),
+  ];
+}
+
+/** @param {string} source @param {BlockedGroup} group */
+function groupCause(source, group) {
+  const target = href('lanes', { source, ...lanesOf(group), error_class: null, error_location: null }),
+    name = group.message_type ?? group.code ?? group.wait_reason,
+    hasError = group.wait_reason !== 'no_handler' && (group.state !== 'held' || group.next_at);
+  return [
+    link(target, causeView(group) ?? code(name)),
+    note(group.tenant_id && `Tenant ${group.tenant_id}`),
+    note(holdOf({ wait_reason: group.wait_reason, held: group.code })),
+    hasError &&
+      note([
+        e('div.clamp', group.error_class ? code(`${group.error_code} · ${group.cause}`) : errorText(group.error_text)),
+        group.wait_reason !== 'no_worker' && nextTry(group.next_at),
+      ]),
   ];
 }
 
@@ -81,6 +88,9 @@ function headButtons(source, lane) {
   ];
 }
 
+/** @param {BlockedGroup} group */
+const groupKey = (group) => `${group.state} ${group.code} ${JSON.stringify(lanesOf(group))}`;
+
 export function laneList() {
   const source = currentSource(),
     tenant = currentTenant(),
@@ -94,13 +104,13 @@ export function laneList() {
     outbox(source, 'lanes'),
     {
       tenant,
-      ...pick('destination', 'status', 'code', 'cause'),
+      ...pick('destination', 'status', 'code', 'cause', 'wait_reason', 'message_type'),
       apos: paged ? (wanted.apos ?? 0) : null,
       limite: PAGE_ROWS,
     },
     tenant ? 3000 : ONCE,
     groups.data?.linhas
-      .map((group) => `${group.destination} ${group.code} ${group.cause} ${group.state === 'dead' && group.lanes}`)
+      .map((group) => `${groupKey(group)} ${group.state === 'dead' && group.lanes}`)
       .join(),
   );
   return [
@@ -116,33 +126,13 @@ export function laneList() {
       t('Blocked, by cause', 'Bloqueios por causa'),
       loaded(groups, ({ linhas }) =>
         table(
-          linhas.filter(
-            (group) =>
-              (wanted.destination ?? group.destination) === group.destination &&
-              (wanted.code ?? group.code) === group.code &&
-              (wanted.cause ?? group.cause) === group.cause,
+          linhas.filter((group) =>
+            Object.entries(lanesOf(group)).every(([name, value]) => (wanted[name] ?? value) === value),
           ),
           [
-            stateColumn((group) => group.state),
+            stateColumn((group) => waitState({ wait_reason: group.wait_reason, held: group.code }, group.state)),
             { title: t('Destination', 'Destino'), value: (group) => group.destination },
-            {
-              title: t('Cause', 'Causa'),
-              kind: 'text',
-              show: (group) => [
-                link(groupHref(source, group, tenant), causeView(sharedCause(group)) ?? code(group.code ?? '–')),
-                note(
-                  group.state === 'held'
-                    ? heldReason(source, group.destination, group.code, tenant)
-                    : [
-                        e(
-                          'div.clamp',
-                          group.error_class ? code(`${group.code} · ${group.cause}`) : errorText(group.error_text),
-                        ),
-                        nextTry(group.next_at),
-                      ],
-                ),
-              ],
-            },
+            { title: t('Cause', 'Causa'), kind: 'text', show: (group) => groupCause(source, group) },
             { title: t('Messages', 'Mensagens'), kind: 'number', value: (group) => group.lanes },
             { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
             { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
@@ -153,7 +143,7 @@ export function laneList() {
                 'Nenhuma faixa bloqueada atende a estes filtros, mas há outras.',
               )
             : t(`No lane is blocked in ${source}.`, `Nenhuma faixa bloqueada em ${source}.`),
-          (group) => `${group.destination} ${group.state} ${group.code} ${group.cause}`,
+          groupKey,
         ),
       ),
     ),
@@ -162,6 +152,8 @@ export function laneList() {
       { name: 'destination', label: t('Destination', 'Destino') },
       { name: 'code', label: t('Error code', 'Código do erro') },
       { name: 'cause', label: t('Cause id', 'Id da causa') },
+      { name: 'wait_reason', label: t('Wait reason', 'Motivo da espera') },
+      { name: 'message_type', label: t('Type', 'Tipo') },
       {
         name: 'status',
         label: t('State', 'Estado'),
@@ -190,8 +182,12 @@ export function laneList() {
           {
             title: t('Error', 'Erro'),
             kind: 'wide',
-            value: (lane) => lane.held ?? lane.error_class ?? lane.error_text,
-            show: (lane) => [code(lane.held), ' ', causeOrText(lane, lane.error_text ?? (lane.held ? null : '–'))],
+            value: (lane) => lane.error_class ?? lane.error_text ?? lane.wait_reason,
+            show: (lane) => [
+              holdOf(lane) && code(lane.wait_reason === 'lanes_held' ? lane.held : lane.wait_reason),
+              ' ',
+              lane.wait_reason !== 'no_handler' && causeOrText(lane, lane.error_text ?? (holdOf(lane) ? null : '–')),
+            ],
           },
           { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
           {
@@ -233,14 +229,13 @@ function laneCard(source, lane) {
   return card(
     [`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))],
     [
-      (lane.error_code || lane.held) &&
+      (lane.error_code || holdOf(lane)) &&
         e(
           `div.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
-          code(lane.held ?? lane.error_code),
+          holdOf(lane) && e('div', holdOf(lane)),
+          code(lane.error_code),
           ' ',
-          lane.held
-            ? heldReason(source, destination, lane.held, tenant)
-            : (causeView(last) ?? errorText(lane.error_text)),
+          lane.wait_reason !== 'no_handler' && (causeView(last) ?? errorText(lane.error_text)),
         ),
       facts(
         [

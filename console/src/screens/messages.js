@@ -1,5 +1,5 @@
 // The search for messages, and one message with its history.
-/** @import { OutboxAttempt, OutboxKnown, OutboxMessage, OutboxMessageSummary, OutboxOperation, OutboxRevision } from '../records.js' */
+/** @import { OutboxAttempt, OutboxLane, OutboxKnown, OutboxMessage, OutboxMessageSummary, OutboxOperation, OutboxRevision } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, outbox, use, useSearch } from '../core/api.js';
 import { causeView } from '../core/cause.js';
@@ -28,8 +28,8 @@ import {
   timeColumn,
   timeFilters,
 } from '../core/view.js';
+import { holdOf } from '../core/waits.js';
 import { now, number, t } from '../core/words.js';
-import { heldReason } from './health.js';
 
 /** Chooses the source, and the tenant for a user who is limited to several. */
 export function scope() {
@@ -67,13 +67,14 @@ export const laneHref = (source, { tenant_id, aggregate_type, aggregate_key }) =
   href('lane', { source, tenant: tenant_id, aggregate_type, aggregate_key });
 
 /** @typedef {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null,
- *   failed_at?: string | null }} Head */
+ *   failed_at?: string | null, wait_reason?: string }} Head */
 
 /** A failure during an outage uses no attempt, and so leaves its message Pending. @param {Head} head */
-export const canRetry = ({ status, due_at, next_attempt_at, failed_at }) =>
-  status === 'DeadLettered' ||
+export const canRetry = ({ status, due_at, next_attempt_at, failed_at, wait_reason }) =>
+  wait_reason !== 'no_handler' &&
+  (status === 'DeadLettered' ||
   status === 'Failed' ||
-  (status === 'Pending' && (Boolean(failed_at) || Date.parse(due_at ?? next_attempt_at ?? '') > now()));
+  (status === 'Pending' && (Boolean(failed_at) || Date.parse(due_at ?? next_attempt_at ?? '') > now())));
 
 /** @param {string} source @param {string} id @param {Head} head @param {boolean} withCorrect */
 export function repairButtons(source, id, head, withCorrect) {
@@ -204,9 +205,18 @@ export function messageSearch() {
 }
 
 /** @param {string} source @param {string} id @param {OutboxMessage} one */
-const deliveries = (source, id, one) =>
-  table(
-    one.deliveries,
+function deliveries(source, id, one) {
+  const { tenant_id: tenant, aggregate_type, aggregate_key } = one;
+  /** @type {Resource<Page<OutboxLane>> | false} */
+  const lanes =
+    one.deliveries.some(({ status }) => status !== 'Dispatched' && status !== 'Discarded') &&
+    use(outbox(source, 'lane'), { tenant, aggregate_type, aggregate_key }, 3000);
+  const heads = ((lanes && lanes.data?.linhas) || []).filter((lane) => lane.message_id === id);
+  return table(
+    one.deliveries.map((row) => ({
+      ...row,
+      wait_reason: heads.find((lane) => lane.destination === row.destination)?.wait_reason,
+    })),
     [
       { title: t('Destination', 'Destino'), value: (row) => row.destination },
       {
@@ -215,7 +225,7 @@ const deliveries = (source, id, one) =>
           badge(row.status),
           ' ',
           row.said && row.said !== 'Received' && row.said !== 'Applied' && badge(row.said),
-          note(row.held && [code(row.held), ' ', heldReason(source, row.destination, row.held)]),
+          note(holdOf(row)),
         ],
       },
       timeColumn(t('Acknowledged', 'Confirmada'), (row) => row.dispatched_at),
@@ -239,6 +249,7 @@ const deliveries = (source, id, one) =>
     t('No route matched this message.', 'Nenhuma rota atendeu a esta mensagem.'),
     (row) => row.destination,
   );
+}
 
 /** @param {Resource<Page<OutboxAttempt>>} page */
 const attempts = (page) =>

@@ -116,8 +116,8 @@ export function consumers() {
   ];
 }
 
-/** @param {string} source */
-function destinations(source) {
+/** @param {string} source @param {OutboxWorker[]} [workers] */
+function destinations(source, workers) {
   /** @type {Resource<Page<OutboxDestination>>} */
   const page = use(outbox(source, 'destinations'));
   /** @type {Resource<Page<OutboxBreaker> & { tenants: OutboxTenantState[], last_answered?: { destination: string, message_id: string }[] }>} */
@@ -142,6 +142,13 @@ function destinations(source) {
         {
           title: t('State', 'Estado'),
           show: (row) => {
+            const isUnserved = workers?.every(
+              (one) => one.status !== 'running' || !one.destinations.split(', ').includes(row.destination),
+            );
+            if (isUnserved && !row.paused)
+              return badge(
+                routes.data?.linhas.every((one) => one.destination !== row.destination) ? 'no_handler' : 'no_worker',
+              );
             const breaker = openBreaker(row.destination);
             const id = breakers.data?.last_answered?.find((one) => one.destination === row.destination)?.message_id;
             return [
@@ -276,7 +283,7 @@ export function workers() {
       t('Where messages go, and who sends them.', 'Para onde vão as mensagens e quem as envia.'),
       scope(),
     ),
-    card(t('Destinations', 'Destinos'), destinations(source)),
+    card(t('Destinations', 'Destinos'), destinations(source, page.data?.linhas)),
     card(
       'Workers',
       list(

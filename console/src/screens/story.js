@@ -6,7 +6,8 @@ import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { has, here, href, pick, query, queryString, seesLog, state } from '../core/state.js';
 import { badge, card, code, copyButton, e, empty, h, heading, link, loaded, note, tabs, when } from '../core/view.js';
-import { count, heldBecause, number, t } from '../core/words.js';
+import { holdOf, waitState } from '../core/waits.js';
+import { count, number, t } from '../core/words.js';
 
 const INDENT_MAX = 8,
   SCREEN_STEPS = 10,
@@ -99,7 +100,7 @@ function buttons(step, { destination, dead_letter, head_id, can_retry }) {
 /** @param {StoryDelivery} one */
 const failureOf = (one) => [
   note(causeView(one) ?? code(one.error_code)),
-  note(one.held ? heldBecause(one.held) : one.due_at && [t('Next try ', 'Próxima tentativa '), when(one.due_at)]),
+  note(holdOf(one) ?? (one.due_at && [t('Next try ', 'Próxima tentativa '), when(one.due_at)])),
 ];
 
 /** @param {StoryStep} step @param {StoryDelivery} one @param {Set<string>} ids of the story's steps */
@@ -113,7 +114,7 @@ function delivery(step, one, ids) {
     e('div', '→ ', one.destination),
     e(
       'div',
-      one.dead_letter ? e('span.badge.bad', 'Dead letter') : badge(one.held ? 'held' : behind ? 'waiting' : one.status),
+      one.dead_letter ? e('span.badge.bad', 'Dead letter') : badge(waitState(one, behind ? 'waiting' : one.error_code && one.status === 'Pending' ? 'Failed' : one.status)),
       step.kind === 'delayed' && [' ', when(one.due_at)],
       behind
         ? note([

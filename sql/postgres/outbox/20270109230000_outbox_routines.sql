@@ -1313,6 +1313,29 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_history(OUT epoch text, OUT restoring boo
     SELECT * FROM {{p}}outbox_history(NULL)
 $$;
 
+-- source: outbox/outbox_hold eb098a24f2e19857de89cf242b63f848afc29b3d75e2f7f2af4868a936050520
+
+-- Why nobody sends a destination's lanes now. NULL: they are not held.
+CREATE OR REPLACE FUNCTION {{p}}outbox_hold(p_destination text) RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE
+        WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = d.name AND b.state <> 'ended')
+            THEN 'BACKFILL_RUNNING'
+        WHEN w.code <> '' THEN w.code
+        WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM {{p}}outbox_route r WHERE r.destination = d.destination)
+            THEN 'ROUTE_REMOVED'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all)
+            THEN 'BREAKER_OPEN'
+    END
+    FROM {{p}}outbox_destination d, (
+        SELECT min(o.holds ->> p_destination) AS code
+        FROM {{p}}outbox_worker o
+        WHERE o.expected_by >= clock_timestamp()) w -- '': a worker takes lanes
+    WHERE d.name = p_destination
+$$;
+
 -- source: outbox/outbox_inherited_until d910c07bf564726bdde47cdb6c8efb7458af126eb66bf08f43c66ef45d45aa99
 
 -- In a copy that nobody has answered, the time up to which its messages are the original's. NULL: it is no such copy.
@@ -2757,6 +2780,28 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_address_is_unrecorded(p_addresses jsonb) 
         AND (NOT {{p}}outbox_address_is_new(p_addresses) OR ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL)
 $$;
 
+-- source: outbox/outbox_tenant_holds 399718c865908f46e6d66a315ffaa85a8965b8c3aa3b538b5a38997390ef44c0
+
+-- Why the lanes of single tenants are held at a destination, as an object by tenant. An entry takes precedence over
+-- outbox_hold, so there is none while that has a stronger reason. Read it through a scalar subquery: as a column of a
+-- join, a sort would copy it for each lane. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS jsonb
+    LANGUAGE sql STABLE SET jit = off AS $$
+    SELECT coalesce((
+        SELECT jsonb_object_agg(t.tenant_id,
+            CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
+        FROM {{p}}outbox_tenant_breaker t
+        WHERE t.destination = d.destination AND t.state IN ('open', 'held') AND h.code <> 'ROUTE_REMOVED'),
+        '{}')
+        || coalesce((
+            SELECT jsonb_object_agg(p.tenant_id, 'TENANT_PAUSED'::text)
+            FROM {{p}}outbox_tenant_pause p
+            WHERE p.destination = d.destination),
+            '{}')
+    FROM {{p}}outbox_destination d, coalesce({{p}}outbox_hold(p_destination), '') h (code)
+    WHERE d.name = p_destination AND h.code IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
+$$;
+
 -- source: outbox/outbox_schedule_outcome 29c9c5009edf363fec2a3a471a964253e4aa7e9f547042e571f9942d307a1d33
 
 -- A schedule's last success, and its latest occurrence that has failed since then.
@@ -2785,4 +2830,250 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_outcome(p_name text, OUT succeed
     FROM {{p}}outbox_schedule s,
         LATERAL (SELECT greatest(s.succeeded_at, (SELECT max(o.succeeded_at) FROM occurrence o))) n (at)
     WHERE s.name = p_name
+$$;
+
+-- source: outbox/outbox_story_messages b452678fea00ecb1ceb9cff8fe0e099acef9c80c79dc3718be8209a15d0c5dba
+
+-- These messages, with a row for each destination. The columns from head_id on describe the lane in which the message
+-- still waits. p_tenants NULL: all. The statuses are those of producer_outbox, which would read the lanes again for
+-- each message, and `delayed`.
+-- No locks. Reads the lanes once, and all else by a unique index.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_messages(p_ids jsonb, p_tenants jsonb)
+    RETURNS TABLE (message_id uuid, correlation_id uuid, causation_id uuid, tenant_id text, aggregate_type text,
+        aggregate_key text, aggregate_sequence bigint, message_type text, origin text, created_at timestamptz,
+        destination text, status text, head_id uuid, head_type text, head_status text, attempts bigint,
+        due_at timestamptz, failed_at timestamptz, held text, error_code text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_hashjoin = on SET jit = off AS $$
+    WITH wanted AS MATERIALIZED (
+        SELECT DISTINCT jsonb_array_elements_text(p_ids)::uuid AS id
+    ), message AS MATERIALIZED (
+        SELECT m.*
+        FROM wanted w
+        CROSS JOIN LATERAL (
+            SELECT o.message_id, o.correlation_id, o.causation_id, o.tenant_id, o.aggregate_type, o.aggregate_key,
+                o.aggregate_id, o.aggregate_sequence, o.message_type, o.origin, o.created_at, o.destinations
+            FROM {{p}}outbox_message o
+            WHERE o.message_id = w.id
+            LIMIT 1) m
+        WHERE p_tenants IS NULL OR p_tenants ? m.tenant_id
+    ),
+    -- IS TRUE makes it one hashed filter instead of a join.
+    lane AS MATERIALIZED (
+        SELECT l.*, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
+            CASE
+                WHEN l.state = 'X' THEN 'DeadLettered'
+                WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
+                WHEN l.attempts > 0 THEN 'Failed'
+                ELSE 'Pending'
+            END AS status
+        FROM {{p}}outbox_lane l
+        WHERE EXISTS (TABLE message) AND (l.aggregate_id IN (SELECT m.aggregate_id FROM message m)) IS TRUE
+    ), hold AS MATERIALIZED (
+        SELECT d.destination, {{p}}outbox_tenant_holds(d.name) AS tenants, {{p}}outbox_hold(d.name) AS code
+        FROM {{p}}outbox_destination d
+        WHERE d.destination IN (SELECT l.destination FROM lane l)
+    )
+    SELECT m.message_id, m.correlation_id, m.causation_id, m.tenant_id, m.aggregate_type, m.aggregate_key,
+        m.aggregate_sequence, m.message_type, m.origin, m.created_at, d.name,
+        CASE
+            WHEN d.discarded THEN 'Discarded'
+            WHEN l.aggregate_id IS NULL THEN 'Dispatched'
+            WHEN m.aggregate_sequence > l.head_sequence THEN 'Pending'
+            ELSE l.status
+        END,
+        h.message_id, h.message_type, l.status,
+        greatest(l.attempts, ( -- the lane's own count leaves out the failures behind an open breaker
+            SELECT max(a.attempt)
+            FROM {{p}}outbox_attempt a
+            WHERE l.failed_at IS NOT NULL
+                AND a.aggregate_id = l.aggregate_id
+                AND a.aggregate_sequence = l.head_sequence
+                AND a.destination = l.destination)),
+        CASE WHEN l.state = 'R' AND NOT l.aside THEN l.due_at END, l.failed_at,
+        CASE
+            WHEN l.aside THEN l.error_code
+            WHEN l.status IN ('Pending', 'Failed')
+                THEN (
+                    SELECT coalesce(k.tenants ->> l.tenant_id, k.code)
+                    FROM hold k
+                    WHERE k.destination = l.destination)
+        END,
+        l.error_code, c.error_class, c.error_location
+    FROM message m
+    LEFT JOIN LATERAL (
+        SELECT t.destination, t.name, o.id IS NOT NULL AS discarded
+        FROM {{p}}outbox_destination t
+        LEFT JOIN {{p}}outbox_operation o ON o.aggregate_id = m.aggregate_id
+            AND o.aggregate_sequence = m.aggregate_sequence
+            AND o.destination = t.destination
+            AND o.action = 'trilha.outbox-message.discarded'
+        WHERE (m.destinations >> t.destination) & 1 = 1 OR o.id IS NOT NULL OFFSET 0) d
+        ON true
+    LEFT JOIN lane l ON l.aggregate_id = m.aggregate_id
+        AND l.destination = d.destination
+        AND l.head_sequence <= m.aggregate_sequence
+        AND NOT d.discarded
+    LEFT JOIN LATERAL (
+        SELECT o.message_id, o.message_type
+        FROM {{p}}outbox_message o
+        WHERE o.aggregate_id = l.aggregate_id
+            AND o.aggregate_sequence >= l.head_sequence
+            AND (o.destinations >> l.destination) & 1 = 1
+        ORDER BY o.aggregate_sequence
+        LIMIT 1) h
+        ON true
+    LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence, l.failed_at) c ON true
+    UNION ALL
+    SELECT y.message_id, y.correlation_id, y.causation_id, y.tenant_id, y.aggregate_type, y.aggregate_key, NULL,
+        y.message_type, y.origin, y.written_at, d.name, 'delayed', NULL, NULL, NULL, NULL, y.due_at, NULL, NULL, NULL,
+        NULL, NULL
+    FROM {{p}}outbox_delayed y
+    LEFT JOIN {{p}}outbox_destination d ON (y.destinations >> d.destination) & 1 = 1
+    WHERE y.message_id = ANY (ARRAY(TABLE wanted)) AND (p_tenants IS NULL OR p_tenants ? y.tenant_id)
+$$;
+
+-- source: outbox/outbox_waits 3de326b820159677409bf479a172c36d2830e3961312113de5f0b4f264baacb7
+
+-- The facts from which the library derives why lanes wait: one row for the lanes of a tenant that share them.
+-- `state` is 'dead', 'failed' (also if that used no attempt, and while it is retried), 'crashed' or 'untried'. `cause`
+-- is 'none' for a failure without an exception. It is NULL, like the type, if more than p_heads_max lanes have failed
+-- with that code at the destination. The breaker is the destination's while that is down, and else the tenant's.
+-- No locks. Reads every lane, and again if some have failed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
+    RETURNS TABLE (destination text, tenant_id text, state text, held text, error_code text, cause text,
+        error_class text, error_location text, message_type text, error_text text, lanes bigint, since timestamptz,
+        next_at timestamptz, has_worker boolean, is_down boolean, only_probes boolean, used_attempts boolean,
+        breaker_code text, breaker_since timestamptz, probe_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    -- The holds are computed once for each destination, not for each lane.
+    WITH tenant_holds AS MATERIALIZED (
+        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
+        FROM {{p}}outbox_destination d
+    ), hold AS MATERIALIZED (
+        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code,
+            d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL) AS is_down,
+            EXISTS (
+                SELECT FROM {{p}}outbox_worker w
+                WHERE w.holds ? d.name AND w.expected_by >= statement_timestamp() AND w.drain_at IS NULL) AS has_worker
+        FROM {{p}}outbox_destination d
+    ), grouped AS MATERIALIZED (
+        SELECT g.*,
+            CASE WHEN g.failed_at IS NOT NULL THEN concat(g.destination, g.state = 'X', g.error_code) END AS failure
+        FROM {{p}}outbox_lane_groups(p_tenant, true) g
+    ), examined AS MATERIALIZED (
+        SELECT g.failure
+        FROM grouped g
+        WHERE g.failure IS NOT NULL
+        GROUP BY g.failure
+        HAVING p_heads_max IS NULL OR sum(g.lanes) <= p_heads_max
+    ), lane AS (
+        SELECT l.*,
+            CASE
+                WHEN l.state = 'X' THEN CASE WHEN h.code = 'ROUTE_REMOVED' THEN h.code END
+                WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
+                ELSE coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code)
+            END AS held,
+            CASE
+                WHEN l.aggregate_id IS NOT NULL
+                    THEN (
+                        SELECT m.message_type
+                        FROM {{p}}outbox_message m
+                        WHERE m.aggregate_id = l.aggregate_id
+                            AND m.aggregate_sequence >= l.head_sequence
+                            AND (m.destinations >> l.destination) & 1 = 1
+                        ORDER BY m.aggregate_sequence
+                        LIMIT 1)
+            END AS message_type
+        FROM (
+            SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since,
+                l.error_code, l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
+            FROM {{p}}outbox_lane l
+            WHERE EXISTS (TABLE examined)
+                AND (p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")
+                AND l.failed_at IS NOT NULL
+                AND concat(l.destination, l.state = 'X', l.error_code) IN (TABLE examined)
+            UNION ALL
+            SELECT g.destination, g.tenant_id COLLATE "C", g.state, g.attempts, g.due_at, g.failed_at, g.failing_since,
+                g.error_code, g.error_text, g.lanes, NULL, NULL
+            FROM grouped g
+            WHERE g.failure IS NULL OR g.failure NOT IN (TABLE examined)) l
+        JOIN hold h ON h.destination = l.destination OFFSET 0 -- keeps each subquery to one run for a lane
+    ), merged AS (
+        SELECT l.destination, l.tenant_id,
+            CASE
+                WHEN l.state = 'X' THEN 'dead'
+                WHEN l.failed_at IS NOT NULL THEN 'failed'
+                WHEN l.attempts > 0 AND l.error_code IS NULL THEN 'crashed'
+                ELSE 'untried'
+            END AS state,
+            l.held, l.error_code,
+            CASE WHEN l.failed_at IS NULL OR l.aggregate_id IS NOT NULL THEN coalesce(c.cause, 'none') END AS cause,
+            min(c.error_class) AS error_class, min(c.error_location) AS error_location, l.message_type,
+            min(l.error_text COLLATE "C") AS error_text, sum(l.lanes)::bigint AS lanes,
+            min(CASE
+                WHEN l.failed_at IS NOT NULL THEN least(l.failed_at, l.failing_since, (
+                    SELECT a.at
+                    FROM {{p}}outbox_attempt a
+                    WHERE (c.cause IS NOT NULL OR l.error_code = 'NO_HANDLER')
+                        AND a.aggregate_id = l.aggregate_id
+                        AND a.aggregate_sequence = l.head_sequence
+                        AND a.destination = l.destination
+                        AND coalesce(a.cause, a.error_code) = coalesce(c.cause, l.error_code)
+                    ORDER BY a.attempt
+                    LIMIT 1))
+                WHEN l.due_at <= statement_timestamp() THEN l.due_at
+            END) AS since,
+            min(l.due_at) FILTER (WHERE l.state = 'R') AS next_at, max(l.attempts) > 0 AS used_attempts
+        FROM lane l
+        LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
+            CASE WHEN l.aggregate_id IS NOT NULL THEN l.failed_at END) c ON true
+        WHERE l.state <> 'L'
+            OR l.failed_at IS NOT NULL
+            OR l.due_at <= statement_timestamp()
+            OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+            OR l.destination IN (SELECT h.destination FROM hold h WHERE NOT h.has_worker)
+        GROUP BY 1, 2, 3, l.held, l.error_code, 6, l.message_type
+    )
+    SELECT h.name, l.tenant_id, l.state, l.held, l.error_code, l.cause, l.error_class, l.error_location,
+        l.message_type, l.error_text, l.lanes, l.since, l.next_at, h.has_worker,
+        h.is_down OR (h.code IN ('BREAKER_OPEN', 'ENDPOINT_GONE')) IS TRUE,
+        (h.code = 'BREAKER_OPEN' OR t.state = 'held') IS TRUE, l.used_attempts, coalesce(b.error_code, t.error_code),
+        coalesce(b.failing_since, t.failing_since), coalesce(b.probe_at, t.probe_at)
+    FROM merged l
+    JOIN hold h ON h.destination = l.destination
+    LEFT JOIN {{p}}outbox_breaker b ON b.destination = l.destination AND h.is_down AND p_tenant IS NULL
+    LEFT JOIN {{p}}outbox_tenant_breaker t
+        ON t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state IN ('open', 'held')
+$$;
+
+-- source: outbox/outbox_blocked bc4ec10e833cbf027e607e34f1eebc139c59903b2e968e7960a68dcc3d41ef95
+
+-- Dead, failing and held lanes by destination and code, and with p_by_cause by cause.
+-- replaced in: 0.9.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false,
+    p_heads_max bigint DEFAULT NULL)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
+        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
+        cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT w.destination, CASE WHEN w.state = 'dead' THEN 'dead' WHEN x.hold IS NULL THEN 'failing' ELSE 'held' END,
+        coalesce(x.hold, w.error_code), sum(w.lanes)::bigint, min(w.since), min(w.error_text),
+        count(DISTINCT w.tenant_id), CASE WHEN min(w.tenant_id) = max(w.tenant_id) THEN min(w.tenant_id) END,
+        CASE WHEN min(w.message_type) = max(w.message_type) THEN min(w.message_type) END,
+        min(w.since) FILTER (WHERE w.used_attempts OR w.error_class IS NOT NULL),
+        min(w.next_at) FILTER (WHERE x.hold IS NULL), CASE WHEN p_by_cause AND x.hold IS NULL THEN w.cause END,
+        CASE WHEN p_by_cause AND min(w.cause) = max(w.cause) THEN min(w.error_class) END,
+        CASE WHEN p_by_cause AND min(w.cause) = max(w.cause) THEN min(w.error_location) END
+    FROM {{p}}outbox_waits(p_tenant, p_heads_max) w
+    LEFT JOIN LATERAL (
+        SELECT w.held AS hold
+        WHERE w.state <> 'dead'
+            AND NOT (p_by_cause AND w.error_class IS NOT NULL AND w.held = 'BREAKER_OPEN' AND NOT w.only_probes)) x
+        ON true
+    WHERE w.state <> 'untried' OR w.held IS NOT NULL
+    GROUP BY 1, 2, 3, 12
+    ORDER BY 2, 4 DESC, 1, 3, 12
+    LIMIT p_limit
 $$;

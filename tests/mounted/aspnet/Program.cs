@@ -20,7 +20,10 @@ services.AddDbContext<ShopDb>(o =>
 );
 services.AddTrilha<ShopDb>("shop", t =>
 {
-    t.Message<OrderPlaced>("shop.order.placed").Handle<OrderPlaced, Bill>();
+    if (settings.Removed)
+        t.Message<InvoiceIssued>("shop.invoice.issued").Handle<InvoiceIssued, Ship>();
+    else
+        t.Message<OrderPlaced>("shop.order.placed").Handle<OrderPlaced, Bill>();
     if (settings.Log)
         t.WithAudit();
     if (settings.Billing is not null)
@@ -136,6 +139,7 @@ static string ConnectionString(string url)
 sealed record Settings(
     string Url,
     bool Relay,
+    bool Removed,
     bool Defaults,
     string? Down,
     bool Bearer,
