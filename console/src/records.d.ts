@@ -252,6 +252,10 @@ export interface Finding {
    * frequent cause; if it is `none`, also pass the finding's `cause` as `error`
    */
   cause_id?: string;
+  /** That no handler takes */
+  message_type?: string;
+  /** How many of the counted lanes have a dead letter at their head */
+  dead?: number;
   error_class?: string;
   error_location?: string;
   state: 'fine' | 'broken' | 'unknown';
@@ -486,6 +490,8 @@ export interface OutboxLane {
   error_class?: string;
   /** Where in the code it was thrown. */
   error_location?: string;
+  /** Why it waits, such as 'no_handler' or 'lanes_failing'; absent while it only takes its turn. */
+  wait_reason?: string;
 }
 
 export interface OutboxLanes {
@@ -1143,14 +1149,24 @@ export interface OutboxDestinations {
 export interface BlockedGroup {
   destination: string;
   state: 'dead' | 'failing' | 'held';
-  /** the error code or the reason for the hold; null after an expired lease */
+  /**
+   * the error code, or that of the hold; null after an expired lease, and for untried lanes that lack a worker or wait
+   * for a rate limit
+   */
   code: string | null;
+  wait_reason: 'copy_held' | 'destination_paused' | 'tenant_paused' | 'no_worker' | 'lanes_held' | 'no_handler' | 'lanes_dead' | 'handler_refused' | 'handler_moving' | 'breaker_open' | 'tenant_failing' | 'topic_failing' | 'lanes_failing' | 'handler_crashed' | 'rate_limited';
+  /** that belongs to error_text, also in a held group */
+  error_code: string | null;
+  /** the paused or failing tenant; null for those after the first ten */
+  tenant_id?: string | null;
+  /** that no handler takes */
+  message_type?: string | null;
   lanes: number;
   /** the earliest last failure or due time of these lanes */
   since: string | null;
   /** of one of the lanes */
   error_text: string | null;
-  /** the next try of failing lanes */
+  /** the next try or probe */
   next_at?: string | null;
   cause?: string;
   error_class?: string;
@@ -1262,7 +1278,7 @@ export interface StoryDelivery {
   destination: string;
   /** of the message or the dead letter, or `delayed` */
   status: string;
-  /** it has failed, is held, or waits behind such a message */
+  /** its lane waits for another reason than a limit */
   stuck: boolean;
   /** its number */
   dead_letter: string | null;
@@ -1274,6 +1290,8 @@ export interface StoryDelivery {
   attempts: number;
   due_at: string | null;
   held: string | null;
+  /** as of its lane */
+  wait_reason: string | null;
   error_code: string | null;
   error_class?: string;
   error_location?: string;

@@ -67,7 +67,10 @@ class Shop {
       : new Database(this.store.slice('sqlite:'.length), { timeout: PATIENCE_MS });
     const providers: Provider[] = [Receipts, { provide: 'db', useValue: db }];
     if (!this.troubles.has('removed')) providers.push(Billing);
-    @Module({ imports: [OutboxModule.forRoot({ store: this.store, client: 'db', logger: () => undefined })], providers })
+    @Module({
+      imports: [OutboxModule.forRoot({ store: this.store, client: 'db', logger: () => undefined })],
+      providers,
+    })
     class AppModule {}
     const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
     this.bus = app.get(EventBusService);
@@ -273,14 +276,14 @@ test("an outage of one exception keeps its actions beside a paused tenant's othe
 test("a story has its head's cause and all its attempts behind an open breaker", async (t) => {
   const { shop } = await failWith(t, [['bug', 2, 'acme', 'lanes_failing']]);
   const [{ message_id: id }] = await shop.bus.outboxOperator().lanes();
-  const delivery = async () => (await shop.rows(`trilha outbox story ${id} --schema outbox`))[0].steps[0].deliveries[0];
+  const delivery = async () => (await shop.rows(`trilha outbox show ${id} --story`))[0].steps[0].deliveries[0];
   await until(async () => {
     await shop.run('trilha outbox probe --schema outbox -d billing');
     return (await delivery()).attempts >= 8;
   });
   const { wait_reason: reason, error_class: thrown } = await delivery();
   assert.deepEqual([reason, thrown], ['lanes_failing', 'TypeError']);
-  assert.match(await shop.run(`trilha outbox story ${id} --schema outbox`), /failed \d+ times: TypeError/);
+  assert.match(await shop.run(`trilha outbox show ${id} --story`), /failed \d+ times: TypeError/);
 });
 
 test('the dead and the failing messages of a removed handler are one finding, and one discard takes them', async (t) => {

@@ -84,10 +84,7 @@ const groupSize = (v) => (counted(v) > 0 ? messages(counted(v)) : t('these messa
 /** @param {Values} v @param {string} amount */
 const waitingBehind = (v, amount) =>
   v.wait_reason === 'no_handler' || v.wait_reason === 'no_worker'
-    ? t(
-        `Waiting behind, and not discarded with them: ${amount}.`,
-        `À espera, e não descartadas com elas: ${amount}.`,
-      )
+    ? t(`Waiting behind, and not discarded with them: ${amount}.`, `À espera, e não descartadas com elas: ${amount}.`)
     : t(`Waiting behind, and sent next: ${amount}.`, `À espera, e enviadas em seguida: ${amount}.`);
 
 /** Retries or discards a group, page by page: never more than the preview announced, and none that failed after it.

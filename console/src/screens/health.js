@@ -42,7 +42,14 @@ const lanesOf = (finding) =>
 function details(finding) {
   const { kind, source, destination, tenant, colonia, instance } = finding;
   if (source && ABOUT_WORKERS.has(kind ?? '')) return href('workers', { source });
-  if (source && destination && finding.check === 'lanes' && kind && kind !== 'backlog_late' && kind !== 'handler_crashed')
+  if (
+    source &&
+    destination &&
+    finding.check === 'lanes' &&
+    kind &&
+    kind !== 'backlog_late' &&
+    kind !== 'handler_crashed'
+  )
     return href('lanes', { source, ...lanesOf(finding), error_class: null, error_location: null });
   if (source && destination) return href('lanes', { source, tenant, destination });
   if (source && kind === 'inbox_conflict') return href('inbox', { source });

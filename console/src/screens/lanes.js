@@ -109,9 +109,7 @@ export function laneList() {
       limite: PAGE_ROWS,
     },
     tenant ? 3000 : ONCE,
-    groups.data?.linhas
-      .map((group) => `${groupKey(group)} ${group.state === 'dead' && group.lanes}`)
-      .join(),
+    groups.data?.linhas.map((group) => `${groupKey(group)} ${group.state === 'dead' && group.lanes}`).join(),
   );
   return [
     heading(

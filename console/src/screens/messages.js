@@ -73,8 +73,8 @@ export const laneHref = (source, { tenant_id, aggregate_type, aggregate_key }) =
 export const canRetry = ({ status, due_at, next_attempt_at, failed_at, wait_reason }) =>
   wait_reason !== 'no_handler' &&
   (status === 'DeadLettered' ||
-  status === 'Failed' ||
-  (status === 'Pending' && (Boolean(failed_at) || Date.parse(due_at ?? next_attempt_at ?? '') > now())));
+    status === 'Failed' ||
+    (status === 'Pending' && (Boolean(failed_at) || Date.parse(due_at ?? next_attempt_at ?? '') > now())));
 
 /** @param {string} source @param {string} id @param {Head} head @param {boolean} withCorrect */
 export function repairButtons(source, id, head, withCorrect) {

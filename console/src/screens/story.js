@@ -114,7 +114,11 @@ function delivery(step, one, ids) {
     e('div', '→ ', one.destination),
     e(
       'div',
-      one.dead_letter ? e('span.badge.bad', 'Dead letter') : badge(waitState(one, behind ? 'waiting' : one.error_code && one.status === 'Pending' ? 'Failed' : one.status)),
+      one.dead_letter
+        ? e('span.badge.bad', 'Dead letter')
+        : badge(
+            waitState(one, behind ? 'waiting' : one.error_code && one.status === 'Pending' ? 'Failed' : one.status),
+          ),
       step.kind === 'delayed' && [' ', when(one.due_at)],
       behind
         ? note([

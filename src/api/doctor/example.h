@@ -6,8 +6,8 @@
 
 enum { TRILHA_EXAMPLES_MAX = 20 }; /* for one outbox, because each costs two queries */
 
-/* Adds one of the group's messages to the next finding. It asks the database, so no visitor may call it. False: it found
- * none. */
+/* Adds one of the group's messages to the next finding. It asks the database, so no visitor may call it. False: it
+ * found none. */
 bool trilha_doctor_add_example(trilha_doctor *d, const trilha_outbox_blocked_group *group);
 /* Adds the class and location of d->about: to the headline if the finding is about that one cause, and otherwise to the
  * example. */

@@ -30,9 +30,10 @@ static void report_calls(trilha_doctor *d, const trilha_hung_worker *hung) {
 
 /* Only a warning while another worker takes the lanes. */
 static void report_blocked(trilha_doctor *d, const trilha_hung_worker *hung) {
-  d->about = (trilha_finding_about){
-      .kind = "process_blocked", .code = TRILHA_TEXT("PROCESS_BLOCKED"), .destination = hung->destination,
-      .count = trilha_doctor_waiting(d, hung->destination, TRILHA_WAIT_HELD)};
+  d->about = (trilha_finding_about){.kind = "process_blocked",
+                                    .code = TRILHA_TEXT("PROCESS_BLOCKED"),
+                                    .destination = hung->destination,
+                                    .count = trilha_doctor_waiting(d, hung->destination, TRILHA_WAIT_HELD)};
   trilha_doctor_add_waiting(d);
   trilha_doctor_report(d, d->about.count > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                        "the event loop or thread pool of %.*s is blocked. It claims no messages to %.*s. Look for "

@@ -104,7 +104,8 @@ static bool has_gap(const survey *s, const group *g) {
 static void report_paused(const survey *s, const group *g) {
   trilha_doctor *d = s->d;
   const bool of_tenant = g->wait_reason == TRILHA_WAIT_TENANT_PAUSED;
-  if (s->tenant.data == NULL) d->about.actions = of_tenant ? TRILHA_ACTION_RESUME_TENANT : TRILHA_ACTION_RESUME_DESTINATION;
+  if (s->tenant.data == NULL)
+    d->about.actions = of_tenant ? TRILHA_ACTION_RESUME_TENANT : TRILHA_ACTION_RESUME_DESTINATION;
   trilha_doctor_add_waiting(d);
   (of_tenant ? fix_for_tenant : fix_for)(d, "outbox resume --reason 'pause is over'");
   if (of_tenant)
@@ -199,10 +200,11 @@ static void add_discard_command(survey *s, const group *g) {
       return;
     d->about.message_id = (trilha_text){0}; /* it has no error to show */
   }
-  trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS,
-                      "To discard them for good, run `trilha outbox discard --destination%s --reason unhandled --yes`",
-                      "Para descartá-las de vez, execute `trilha outbox discard --destination%s --reason unhandled --yes`",
-                      trilha_buffer_text(&words).data);
+  trilha_doctor_extra(
+      d, TRILHA_EXTRA_COMMANDS,
+      "To discard them for good, run `trilha outbox discard --destination%s --reason unhandled --yes`",
+      "Para descartá-las de vez, execute `trilha outbox discard --destination%s --reason unhandled --yes`",
+      trilha_buffer_text(&words).data);
 }
 
 static void report_unhandled(survey *s, const group *g) {

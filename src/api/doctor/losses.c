@@ -1,5 +1,6 @@
 /* doctor/losses: the checks for messages that a receiver lost by going back in time, on both sides. */
 #include "doctor/check.h"
+#include "trilha/resend.h"
 
 static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
   trilha_doctor *d = user;

@@ -300,7 +300,8 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &explained);
   for (size_t i = 0; i < s.stuck_count; i++) {
     const trilha_text name = trilha_text_of(s.stuck[i].name);
-    if (!lists(&explained, name) && trilha_doctor_waiting(d, name, TRILHA_WAIT_RATE_LIMIT) == 0) report_stuck(&s, &s.stuck[i]);
+    if (!lists(&explained, name) && trilha_doctor_waiting(d, name, TRILHA_WAIT_RATE_LIMIT) == 0)
+      report_stuck(&s, &s.stuck[i]);
   }
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)

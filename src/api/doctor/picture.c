@@ -43,9 +43,10 @@ static void keep(trilha_picture *picture, trilha_finding f) {
                             &f.extras_pt.example,
                             &f.extras_pt.public_example,
                             &f.extras_pt.commands};
-  trilha_text *texts[] = {&a->code,       &a->cause,    &a->source,   &a->destination, &a->tenant,
-                          &a->colonia,    &a->instance, &a->part,     &a->since,       &a->next_at,
-                          &a->message_id, &a->schema,   &a->cause_id, &a->error_class, &a->error_location, &a->message_type};
+  trilha_text *texts[] = {&a->code,     &a->cause,       &a->source,         &a->destination,
+                          &a->tenant,   &a->colonia,     &a->instance,       &a->part,
+                          &a->since,    &a->next_at,     &a->message_id,     &a->schema,
+                          &a->cause_id, &a->error_class, &a->error_location, &a->message_type};
   for (size_t i = 0; i < sizeof strings / sizeof strings[0]; i++)
     if (!keep_string(&picture->arena, strings[i])) return;
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)

@@ -17,7 +17,8 @@ static trilha_status keep_standing(void *user, const trilha_outbox_standing *row
   trilha_doctor *d = user;
   trilha_outbox_standing s = *row;
   d->standings.has_lanes |= s.ready + s.waiting + s.leased + s.held + s.dead > 0;
-  return keep(d, &d->standings.rows, &s, sizeof s, (trilha_text *[]){&s.destination, &s.held_because, &s.head_at, NULL});
+  return keep(d, &d->standings.rows, &s, sizeof s,
+              (trilha_text *[]){&s.destination, &s.held_because, &s.head_at, NULL});
 }
 
 static trilha_status keep_group(void *user, const trilha_outbox_blocked_group *row) {

@@ -4,8 +4,7 @@
 static bool is_about_lanes(const trilha_finding *finding) {
   const char *kind;
   for (trilha_wait_reason reason = TRILHA_WAIT_COPY; (kind = trilha_wait_reason_name(reason)) != NULL; reason++)
-    if (trilha_finding_is(finding, kind))
-      return strcmp(finding->check, "lanes") == 0 && reason != TRILHA_WAIT_CRASHED;
+    if (trilha_finding_is(finding, kind)) return strcmp(finding->check, "lanes") == 0 && reason != TRILHA_WAIT_CRASHED;
   return false;
 }
 

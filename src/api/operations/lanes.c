@@ -28,7 +28,8 @@ trilha_status trilha_operation_read_filter(const trilha_arguments *in, trilha_ou
                                              .by_place = in->all || in->after.data != NULL,
                                              .cause = in->cause,
                                              .message_type = in->message_type};
-  for (const char *name = NULL; in->wait_reason.data != NULL && (name == NULL || !trilha_text_is(in->wait_reason, name));)
+  for (const char *name = NULL;
+       in->wait_reason.data != NULL && (name == NULL || !trilha_text_is(in->wait_reason, name));)
     if ((name = trilha_wait_reason_name(++ret_filter->wait_reason)) == NULL)
       return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID",
                               "the wait reason must be one that `trilha outbox lanes --by-cause` lists, such as "

@@ -107,7 +107,8 @@ trilha_status trilha_story_read_messages(trilha_outbox *outbox, trilha_text ids,
                                          trilha_arena *arena, trilha_story_step **steps, trilha_error *err) {
   const trilha_sql_story_messages_params params = {.ids = ids, .tenants = tenants};
   collector c = {.arena = arena, .steps = steps};
-  trilha_status status = trilha_statement_on_outbox(outbox->store, trilha_sql_story_messages(&params, add_row, &c), err);
+  trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_story_messages(&params, add_row, &c), err);
   if (status == TRILHA_OK) status = add_reasons(outbox, &c, err);
   trilha_buffer_done(&c.unfinished);
   return status;

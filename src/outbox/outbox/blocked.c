@@ -74,7 +74,8 @@ static int by_key(const group *a, const group *b) {
 
 static int by_key_and_tenant(const void *a, const void *b) {
   const int order = by_key(a, b);
-  return order != 0 ? order : trilha_text_compare(((const group *)a)->shown.tenant_id, ((const group *)b)->shown.tenant_id);
+  return order != 0 ? order
+                    : trilha_text_compare(((const group *)a)->shown.tenant_id, ((const group *)b)->shown.tenant_id);
 }
 
 static int by_state_and_size(const void *a, const void *b) {

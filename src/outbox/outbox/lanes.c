@@ -17,9 +17,9 @@ typedef struct lane_page {
   trilha_waits waits;
   wanted_hold hold;
   int64_t created_before_us; /* of the head; 0: any */
-  int64_t aggregate_id; /* 0: any */
-  int64_t left;         /* lanes that may still be visited */
-  int64_t rows, place;  /* of the last query: how many it returned, and the last one's place */
+  int64_t aggregate_id;      /* 0: any */
+  int64_t left;              /* lanes that may still be visited */
+  int64_t rows, place;       /* of the last query: how many it returned, and the last one's place */
 } lane_page;
 
 static bool is_wanted(const lane_page *page, const trilha_outbox_lane *lane) {
@@ -41,24 +41,24 @@ static trilha_status visit_lane(void *user, const trilha_sql_lanes_row *row, tri
   char text[TRILHA_OUTBOX_NOTICE_SIZE];
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
   trilha_outbox_lane lane = {.destination = row->destination,
-                                   .tenant_id = row->tenant_id,
-                                   .aggregate_type = row->aggregate_type,
-                                   .aggregate_key = row->aggregate_key,
-                                   .status = row->status,
-                                   .head_sequence = row->head_sequence,
-                                   .message_id = row->message_id,
-                                   .message_type = row->message_type,
-                                   .attempts = row->attempts,
-                                   .due_at = row->due_at,
-                                   .owner = row->owner,
-                                   .error_code = row->error_code,
-                                   .error_text = trilha_outbox_advise_on_hidden(row->error_text, text),
-                                   .behind = row->behind,
-                                   .head_at = row->head_at,
-                                   .failed_at = row->failed_at,
-                                   .place = row->place,
-                                   .held = row->held,
-                                   .cause = cause.id.data == NULL ? NULL : &cause};
+                             .tenant_id = row->tenant_id,
+                             .aggregate_type = row->aggregate_type,
+                             .aggregate_key = row->aggregate_key,
+                             .status = row->status,
+                             .head_sequence = row->head_sequence,
+                             .message_id = row->message_id,
+                             .message_type = row->message_type,
+                             .attempts = row->attempts,
+                             .due_at = row->due_at,
+                             .owner = row->owner,
+                             .error_code = row->error_code,
+                             .error_text = trilha_outbox_advise_on_hidden(row->error_text, text),
+                             .behind = row->behind,
+                             .head_at = row->head_at,
+                             .failed_at = row->failed_at,
+                             .place = row->place,
+                             .held = row->held,
+                             .cause = cause.id.data == NULL ? NULL : &cause};
   lane.wait_reason = trilha_waits_reason_of(&page->waits, &lane);
   if (!is_wanted(page, &lane)) return TRILHA_OK;
   page->left--;

@@ -82,6 +82,8 @@ export interface OutboxLane {
   error_class?: string;
   /** Where in the code it was thrown. */
   error_location?: string;
+  /** Why it waits, such as 'no_handler' or 'lanes_failing'; absent while it only takes its turn. */
+  wait_reason?: string;
 }
 
 export interface MessageRecord {

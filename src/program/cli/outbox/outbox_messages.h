@@ -30,7 +30,7 @@
 #define SAY_LANES_WOULD \
   "%lld would be changed; add --yes to apply", "%lld seriam alteradas; acrescente --yes para aplicar"
 #define SAY_LANES_CHANGED "%lld changed", "%lld alteradas"
-#define SAY_LANES_PASSED \
+#define SAY_LANES_PASSED                                                \
   "; %lld were being sent, or were changed by somebody else meanwhile", \
       "; %lld estavam em envio, ou foram alteradas por outra pessoa nesse meio-tempo"
 #define SAY_LANES_FAILED                                                                                \

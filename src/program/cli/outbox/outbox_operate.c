@@ -36,7 +36,8 @@ static void warn_after_retry(trilha_cli_operation *o) {
   trilha_cli_waits waits = {0};
   o->context = &waits;
   if (!o->cli->json && !o->call.in.dry_run &&
-      trilha_outbox_blocked(o->call.outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, note_hold, o, NULL) == TRILHA_OK)
+      trilha_outbox_blocked(o->call.outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, note_hold, o, NULL) ==
+          TRILHA_OK)
     trilha_cli_waits_hint(o->cli, o->call.outbox, waits);
   o->context = NULL;
   if (trilha_cli_result(o, "old") > 0 && !o->call.in.allow_old)
@@ -132,8 +133,9 @@ static int discard_heads(trilha_cli *cli, const trilha_cli_args *args) {
   const bool is_group = trilha_cli_has(args, "cause") || trilha_cli_has(args, "wait-reason");
   const bool selects = is_group || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
   if ((args->operand_count > 0) == selects || (!selects && trilha_cli_has(args, "tenant")))
-    return trilha_cli_usage(cli, "name one message, or select some by --cause, --code, --before or --wait-reason",
-                            "indique uma mensagem, ou selecione algumas com --cause, --code, --before ou --wait-reason");
+    return trilha_cli_usage(
+        cli, "name one message, or select some by --cause, --code, --before or --wait-reason",
+        "indique uma mensagem, ou selecione algumas com --cause, --code, --before ou --wait-reason");
   trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected, .call.in.all = is_group};
   return trilha_cli_operate(&o, args, selects ? "discardMessages" : "discardMessage");
 }
@@ -157,8 +159,9 @@ static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args 
   if (status != TRILHA_EXIT_OK) return status;
   if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
       trilha_cli_has(args, "before") || trilha_cli_has(args, "tenant") || trilha_cli_has(args, "wait-reason"))
-    return trilha_cli_usage(cli, "--all-of-type takes no message id, --tenant, --cause, --code, --before or --wait-reason",
-                            "--all-of-type não aceita id de mensagem, --tenant, --cause, --code, --before nem --wait-reason");
+    return trilha_cli_usage(
+        cli, "--all-of-type takes no message id, --tenant, --cause, --code, --before or --wait-reason",
+        "--all-of-type não aceita id de mensagem, --tenant, --cause, --code, --before nem --wait-reason");
   return trilha_cli_with_outbox(cli, args, discard_type);
 }
 

@@ -122,9 +122,9 @@ static void print_stuck(const trilha_cli_targets *t, const trilha_story_step *st
   put_part(cli, (trilha_cli_words){" waits behind ", " espera atrás de "}, one->head_type);
   if (one->head_type.data != NULL) trilha_cli_tell(cli, ", which", ", que");
   if (is_held(one))
-    put_part(cli, (trilha_cli_words){" is held by ", " está retida por "},
-             one->wait_reason == TRILHA_WAIT_HELD ? one->held
-                                                  : trilha_text_of(trilha_wait_reason_name(one->wait_reason)));
+    put_part(
+        cli, (trilha_cli_words){" is held by ", " está retida por "},
+        one->wait_reason == TRILHA_WAIT_HELD ? one->held : trilha_text_of(trilha_wait_reason_name(one->wait_reason)));
   else if (one->attempts > 1)
     trilha_cli_tell(cli, " failed %lld times", " falhou %lld vezes", (long long)one->attempts);
   else

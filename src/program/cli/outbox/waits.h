@@ -3,6 +3,7 @@
 #define TRILHA_CLI_OUTBOX_WAITS_H
 
 #include "cli/outbox/outbox_internal.h"
+#include "trilha/outbox_browse.h"
 
 /* The hints that are due, as bits. Zero-initialised it has none. */
 typedef struct trilha_cli_waits {
