@@ -226,8 +226,6 @@ CREATE FUNCTION billing.outbox_backlogs(p_counts_messages boolean) RETURNS TABLE
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false, p_heads_max bigint DEFAULT NULL::bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'on'
-    SET enable_hashjoin TO 'on'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_breaker_forget_lane() RETURNS trigger
     LANGUAGE plpgsql
@@ -1181,6 +1179,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_hung_workers()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_stalls()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_backlog_types(boolean)', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_waits(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_save(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_save_all(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[], text[], text[])', 'producer', 'EXECUTE', ''),
@@ -1315,6 +1314,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_restore_destinations()', 'reader', 'EXECUTE', ''),
     ('function', 'inbox_list(text, text, uuid, bigint, timestamptz, text, text, uuid)', 'reader', 'EXECUTE', ''),
     ('function', 'inbox_conflicts(text, text, uuid, bigint, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_waits(text, bigint)', 'reader', 'EXECUTE', ''),
     ('table', 'outbox_lost', '', 'SELECT', ''),
     ('table', 'outbox_delivered', '', 'SELECT', ''),
     ('table', 'outbox_purged_last', '', 'SELECT', ''),
@@ -1861,6 +1861,12 @@ CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_waits(p_tenant text, p_heads_max bigint) RETURNS TABLE(destination text, tenant_id text, state text, held text, error_code text, cause text, error_class text, error_location text, message_type text, error_text text, lanes bigint, since timestamp with time zone, next_at timestamp with time zone, has_worker boolean, is_down boolean, only_probes boolean, used_attempts boolean, breaker_code text, breaker_since timestamp with time zone, probe_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_wake_failed_heads(p_destination text, p_limit bigint) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER

@@ -16,7 +16,7 @@ import { PROGRAM } from './program.js';
 
 const TROUBLES = ['bug', 'outage', 'removed', 'pause', 'copy', 'limit'] as const;
 type Trouble = (typeof TROUBLES)[number];
-type Row = Record<string, string & number>;
+type Row = ReturnType<typeof JSON.parse>;
 
 const RATE = { max: 100_000, periodMs: 3_600_000 };
 const ofOrder = { aggregate: 'order', key: 'id' } as const;
