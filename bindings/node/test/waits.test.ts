@@ -44,7 +44,8 @@ class Shop {
     if (this.troubles.has('bug') && id.startsWith('bug')) throw new TypeError('no tax id');
     if (this.troubles.has('bug') && id.startsWith('range')) throw new RangeError('negative');
     if (id.startsWith('dead')) throw Object.assign(new Error('closed'), { permanent: true });
-    if (this.troubles.has('outage')) throw Object.assign(new Error('down'), { code: 'ECONNREFUSED' });
+    if (this.troubles.has('outage'))
+      throw Object.assign(new Error('down'), { code: 'ECONNREFUSED', syscall: 'connect' });
     this.handled.push(id);
   }
 
@@ -134,6 +135,8 @@ class Shop {
 
 /** Whether an outage is the tenant's or the destination's depends on which tenant has failed first. */
 const plain = (reason?: string | null) => (reason === 'tenant_failing' ? 'breaker_open' : reason);
+const commandIn = (text: string, words: string): string =>
+  (new RegExp(`\`(trilha ${words} [^\`]*)\``).exec(text) ?? assert.fail(text))[1];
 const all = (keys: string[], reason: string) => Object.fromEntries(keys.map((key) => [key, reason]));
 
 function firstReason(key: string, troubles: Set<Trouble>, several: boolean): string | undefined {
@@ -150,17 +153,17 @@ async function follow(shop: Shop, finding: Row | undefined): Promise<void> {
   const { troubles } = shop;
   const kind = plain(finding?.kind);
   if (kind === 'copy_held') {
-    await shop.run((/`(trilha restore acknowledge[^`]*)`/.exec(finding!.text) ?? assert.fail(finding!.text))[1]);
+    await shop.run(commandIn(finding.text, 'restore acknowledge'));
     troubles.delete('copy');
   } else if (kind?.endsWith('_paused')) {
-    await shop.run(finding!.fix);
+    await shop.run(finding.fix);
     troubles.delete('pause');
   } else {
     // A head has its last result until it is tried again, so the rate's period passes meanwhile.
     if (kind) troubles.delete(kind === 'no_handler' ? 'removed' : kind === 'lanes_failing' ? 'bug' : 'outage');
     if (troubles.delete('limit')) await shop.execute('DELETE FROM {p}outbox_rate');
     if (kind === 'no_handler') await shop.deploy();
-    else if (kind) await shop.run(finding!.fix);
+    else if (kind) await shop.run(finding.fix);
   }
 }
 
@@ -182,7 +185,7 @@ async function meet(t: TestContext, chosen: Trouble[], several: boolean): Promis
 
   await shop.stop();
   if (!failing) keys.push(...(await shop.enqueue('good', 2, tenants)));
-  has('removed');
+  if (has('removed') && !several) await shop.run('trilha outbox route --remove placed billing --schema outbox');
   if (has('limit')) await shop.execute(`UPDATE {p}outbox_rate SET messages = ${RATE.max}`);
   if (has('pause'))
     await shop.run(`trilha outbox pause --schema outbox -r test ${several ? '--tenant acme' : '-d billing'}`);
@@ -293,6 +296,10 @@ test('the dead and the failing messages of a removed handler are one finding, an
   ]);
   shop.troubles.add('removed');
   await shop.deploy();
+  // The route stays, since the handler's process may only be stopped.
+  await shop.waits({ ...all(keys, 'no_worker'), ...all(keys.slice(3), 'lanes_dead') });
+  const { text } = (await shop.findings()).find(({ kind }) => kind === 'no_worker');
+  await shop.run(commandIn(text, 'outbox route'));
   await shop.waits(all(keys, 'no_handler'));
   const [finding, ...others] = await shop.findings();
   assert.deepEqual([finding.kind, finding.count, others], ['no_handler', 5, []]);

@@ -141,8 +141,8 @@ static void advise_on_undeclared(const staffing *s, const stuck *to) {
   trilha_doctor_evidence(d, "Start the application or worker that delivers to it. If that runs, read its log",
                          "Inicie a aplicação ou o worker que entrega para ele. Se já está em execução, leia o log");
   if (d->options->quick) { /* the application may only be stopped, and this would be the report's only command */
-    trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "If it was renamed or retired, see `trilha doctor`",
-                        "Se ele foi renomeado ou desativado, veja `trilha doctor`");
+    trilha_doctor_evidence(d, "If it was renamed or retired, or its handler was deleted, see `trilha doctor`",
+                           "Se ele foi renomeado ou desativado, ou seu handler foi excluído, veja `trilha doctor`");
     return;
   }
   for (size_t at = 0; at < s->routes.size;) {
@@ -153,10 +153,10 @@ static void advise_on_undeclared(const staffing *s, const stuck *to) {
     trilha_doctor_add_word(&route, trilha_text_of(pattern));
     trilha_doctor_add_word(&route, trilha_text_of(name));
     trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS,
-                        "If it was renamed, give its successor that former name. If it was retired, remove each route, "
-                        "as with `trilha outbox route%s --remove`, and discard its messages",
-                        "Se ele foi renomeado, informe esse nome antigo no sucessor. Se foi desativado, remova cada "
-                        "rota, como em `trilha outbox route%s --remove`, e descarte suas mensagens",
+                        "If it was renamed, give its successor that former name. If it was retired or deleted, remove "
+                        "each route, as with `trilha outbox route%s --remove`, and discard its messages",
+                        "Se ele foi renomeado, informe esse nome antigo no sucessor. Se foi desativado ou excluído, "
+                        "remova cada rota, como em `trilha outbox route%s --remove`, e descarte suas mensagens",
                         trilha_buffer_text(&route).data);
     return;
   }

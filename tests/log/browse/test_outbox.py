@@ -107,7 +107,8 @@ def test_blocked_lanes_tenants_and_messages_are_found_within_the_callers_tenants
         others = [outbox.say("other", key) for key in "12"]
         outbox.work(*REFUSE)
         waiting = outbox.say("other", "3")
-        assert pick(server.rows(BASE + "/blocked"), "state", "code", "lanes") == [("dead", "COMMAND_REFUSED", 3)]
+        assert pick(server.rows(BASE + "/blocked"), "state", "code", "wait_reason", "lanes") == [
+            ("dead", "COMMAND_REFUSED", "lanes_dead", 3), ("held", None, "no_worker", 1)]
         assert pick(server.rows(BASE + "/blocked", token=acme), "lanes") == [(1,)]
         assert pick(server.rows(BASE + "/tenants"), "tenant_id", "lanes", "dead", "backlog") == [("other", 3, 2, 3), ("acme", 1, 1, 3)]
         assert pick(server.rows(BASE + "/tenants", token=acme), "tenant_id") == [("acme",)]

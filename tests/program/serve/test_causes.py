@@ -14,7 +14,8 @@ WHERE = (*BILLING, "--destination", "erp", "--reason", "test")
 
 
 def groups(database: Database) -> dict[str, int]:
-    return {row["cause"]: row["lanes"] for row in parsed(database.run("outbox", "lanes", *BILLING, "--by-cause", "--json").out)}
+    rows = parsed(database.run("outbox", "lanes", *BILLING, "--by-cause", "--wait-reason", "lanes_dead", "--json").out)
+    return {row["cause"]: row["lanes"] for row in rows}
 
 
 def post(server: Server, verb: str, status: int = 200, **body: Any) -> Any:
