@@ -218,6 +218,7 @@ def test_a_dump_has_one_finding_and_its_dead_letters_wait_until_a_detach_dismiss
         scene.app.folder.run("consume", "--colony", "mail", "--type", "pedido.criado", "--once", "--each", "--exec", "false", TRILHA_STORE=scene.app.url)
         production(scene)
         copy = dumped(scene)
+        assert [row["kind"] for row in parsed(copy.folder.run("doctor", "--json", TRILHA_STORE=copy.url).out) if row.get("kind")] == ["copy_held"]
         worker = copy.start(*WORKER, "--exec", "true", stderr="worker.log")
         try:
             wait_until(lambda: [lane.get("held") for lane in lanes(copy)] == ["COPY_HELD"] * 2, "both lanes are held")

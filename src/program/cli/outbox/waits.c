@@ -1,4 +1,4 @@
-/* cli/outbox/waits: see waits.h. */
+/* cli/waits: see waits.h. */
 #include "cli/outbox/waits.h"
 
 #include "cli/restore/notice.h"

@@ -1,4 +1,4 @@
-/* cli/outbox/waits: says why lanes wait, and what ends that. */
+/* cli/waits: says why lanes wait, and what ends that. */
 #ifndef TRILHA_CLI_OUTBOX_WAITS_H
 #define TRILHA_CLI_OUTBOX_WAITS_H
 
