@@ -3393,7 +3393,7 @@ components:
       properties:
         destination: {type: string, description: or the dead letter's colony}
         status: {type: string, description: 'of the message or the dead letter, or `delayed`'}
-        stuck: {type: boolean, description: its lane waits for another reason than a limit}
+        stuck: {type: boolean, description: 'it has failed, is held, or waits behind such a message'}
         dead_letter: {type: [string, 'null'], description: its number}
         head_id: {type: [string, 'null'], description: 'the head of its lane, if that is another message; the members below then describe the head'}
         head_type: {type: [string, 'null']}

@@ -87,6 +87,13 @@ class Outbox:
         db.commit()
         db.close()
 
+    def pretend_worker(self) -> None:
+        """A heartbeat without a process, so that the lanes stay as they are and have a worker."""
+        columns, now, later = (("started_at, seen_at, expected_by", "now()", "now() + interval '1 h'") if KIND == "postgresql" else
+                               ("started_us, seen_us, expected_us", "unixepoch() * 1000000", "(unixepoch() + 3600) * 1000000"))
+        self.ask(f"INSERT INTO {{p}}outbox_worker (worker, destinations, threads, holds, {columns}) "
+                 f"VALUES ('w', 'erp', 1, '{{{{\"erp\": \"\"}}}}', {now}, {now}, {later})")
+
     def ask(self, sql):
         """Rows of a query on the producer's tables, as texts; {p} stands before their names."""
         if KIND == "postgresql":

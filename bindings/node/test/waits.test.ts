@@ -251,6 +251,11 @@ test('two tenants with an exception each have two causes, and a discard takes on
       ['lanes_failing', 6, null],
     ],
   );
+  const ofAcme = await shop.rows('trilha outbox lanes --schema outbox --by-cause --tenant acme');
+  assert.deepEqual(
+    ofAcme.map((group) => [group.wait_reason, group.lanes]),
+    [['lanes_failing', 7]],
+  );
   assert.equal((await discard(`--cause ${findings[1].cause_id} --yes`)).done, 0);
   const selection = `--cause ${findings[1].cause_id} --wait-reason lanes_failing`;
   assert.equal((await discard(selection)).done, 7);
@@ -264,7 +269,7 @@ test('two tenants with an exception each have two causes, and a discard takes on
 });
 
 test("an outage of one exception keeps its actions beside a paused tenant's other failure", async (t) => {
-  const { shop, keys } = await failWith(t, [
+  const { shop, keys, discard } = await failWith(t, [
     ['bug', 30, 'acme', 'lanes_failing'],
     ['range', 2, 'beta', 'lanes_failing'],
   ]);
@@ -274,6 +279,9 @@ test("an outage of one exception keeps its actions beside a paused tenant's othe
   assert.deepEqual([outage.count, outage.error_class], [30, 'TypeError']);
   assert.match(JSON.stringify(outage.actions), /retry_lanes.*discard_lanes/);
   assert.doesNotMatch(outage.text, /receiver rejects/);
+  // The last messages of a discard are too few for an outage.
+  for (const reason of [outage.kind, 'lanes_failing'])
+    assert.equal((await discard(`--cause ${outage.cause_id} --wait-reason ${reason}`)).done, 30);
 });
 
 test("a story has its head's cause and all its attempts behind an open breaker", async (t) => {
@@ -305,6 +313,7 @@ test('the dead and the failing messages of a removed handler are one finding, an
   assert.deepEqual([finding.kind, finding.count, others], ['no_handler', 5, []]);
   assert.doesNotMatch(JSON.stringify(finding.actions), /retry/);
   assert.equal((await shop.bus.health(PATIENCE_MS)).deadMessages, 2);
-  assert.equal((await discard('--wait-reason no_handler --yes')).done, 5);
+  assert.equal((await discard('--wait-reason no_handler')).done, 5);
+  await shop.run(`${commandIn(finding.text, 'outbox discard')} --override`);
   assert.deepEqual(await shop.findings(), []);
 });

@@ -87,7 +87,7 @@ const waitingBehind = (v, amount) =>
     ? t(`Waiting behind, and not discarded with them: ${amount}.`, `À espera, e não descartadas com elas: ${amount}.`)
     : t(`Waiting behind, and sent next: ${amount}.`, `À espera, e enviadas em seguida: ${amount}.`);
 
-/** Retries or discards a group, page by page: never more than the preview announced, and none that failed after it.
+/** Retries or discards a group, page by page: never more than the preview announced, and no newer message.
  * @param {Values} v @param {'retry' | 'discard'} verb @returns {Pick<Action, 'preview' | 'run'>} */
 function bulk(v, verb) {
   /** @param {object} members @returns {Promise<OutboxMany>} */

@@ -150,7 +150,7 @@ export function laneList() {
       { name: 'destination', label: t('Destination', 'Destino') },
       { name: 'code', label: t('Error code', 'Código do erro') },
       { name: 'cause', label: t('Cause id', 'Id da causa') },
-      { name: 'wait_reason', label: t('Wait reason', 'Motivo da espera') },
+      { name: 'wait_reason', label: t('Waits for', 'Espera por') },
       { name: 'message_type', label: t('Type', 'Tipo') },
       {
         name: 'status',

@@ -2933,12 +2933,13 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_story_messages(p_ids jsonb, p_tenants jso
     WHERE y.message_id = ANY (ARRAY(TABLE wanted)) AND (p_tenants IS NULL OR p_tenants ? y.tenant_id)
 $$;
 
--- source: outbox/outbox_waits 3de326b820159677409bf479a172c36d2830e3961312113de5f0b4f264baacb7
+-- source: outbox/outbox_waits c9b229789b59d167c238cac5f9634c2806ab061753d1acf1e153aa7af679a6f5
 
 -- The facts from which the library derives why lanes wait: one row for the lanes of a tenant that share them.
 -- `state` is 'dead', 'failed' (also if that used no attempt, and while it is retried), 'crashed' or 'untried'. `cause`
 -- is 'none' for a failure without an exception. It is NULL, like the type, if more than p_heads_max lanes have failed
 -- with that code at the destination. The breaker is the destination's while that is down, and else the tenant's.
+-- With p_tenant it is always the tenant's, but all tenants have their rows, since a reason depends on them.
 -- No locks. Reads every lane, and again if some have failed.
 CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
     RETURNS TABLE (destination text, tenant_id text, state text, held text, error_code text, cause text,
@@ -2961,7 +2962,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
     ), grouped AS MATERIALIZED (
         SELECT g.*,
             CASE WHEN g.failed_at IS NOT NULL THEN concat(g.destination, g.state = 'X', g.error_code) END AS failure
-        FROM {{p}}outbox_lane_groups(p_tenant, true) g
+        FROM {{p}}outbox_lane_groups(NULL, true) g
     ), examined AS MATERIALIZED (
         SELECT g.failure
         FROM grouped g
@@ -2991,7 +2992,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
                 l.error_code, l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
             FROM {{p}}outbox_lane l
             WHERE EXISTS (TABLE examined)
-                AND (p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")
                 AND l.failed_at IS NOT NULL
                 AND concat(l.destination, l.state = 'X', l.error_code) IN (TABLE examined)
             UNION ALL
@@ -3048,7 +3048,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
         ON t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state IN ('open', 'held')
 $$;
 
--- source: outbox/outbox_blocked bc4ec10e833cbf027e607e34f1eebc139c59903b2e968e7960a68dcc3d41ef95
+-- source: outbox/outbox_blocked c0bc541f39fa32f57858ce936b38b6da0072e081c340c0c25a616e1e76707f44
 
 -- Dead, failing and held lanes by destination and code, and with p_by_cause by cause.
 -- replaced in: 0.9.0
@@ -3072,7 +3072,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
         WHERE w.state <> 'dead'
             AND NOT (p_by_cause AND w.error_class IS NOT NULL AND w.held = 'BREAKER_OPEN' AND NOT w.only_probes)) x
         ON true
-    WHERE w.state <> 'untried' OR w.held IS NOT NULL
+    WHERE (w.state <> 'untried' OR w.held IS NOT NULL) AND (p_tenant IS NULL OR w.tenant_id = p_tenant)
     GROUP BY 1, 2, 3, 12
     ORDER BY 2, 4 DESC, 1, 3, 12
     LIMIT p_limit

@@ -18,7 +18,8 @@ WHERE m.message_id = ?1
 ORDER BY a.at_us, d.name, a.attempt;
 
 -- name: waits
--- No locks. The rule is that of PostgreSQL's outbox_waits, but untried lanes that nothing holds may have no tenant.
+-- No locks. The rule is that of PostgreSQL's outbox_waits, but untried lanes that nothing holds may have no tenant,
+-- and with ?1 other tenants' untried lanes may be left out.
 WITH set_aside (due_us) AS (
     SELECT strftime('%s', '9999-12-31') * 1000000
 ), worker_hold AS (
@@ -43,7 +44,6 @@ WITH set_aside (due_us) AS (
 ), lane_group AS (
     SELECT *
     FROM {{p}}outbox_lane_group
-    WHERE ?1 IS NULL OR tenant_id = ?1
     UNION ALL
     SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
     FROM {{p}}outbox_lane_plain
@@ -69,7 +69,6 @@ WITH set_aside (due_us) AS (
         l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
     FROM {{p}}outbox_lane l
     WHERE l.destination IN (SELECT e.destination FROM examined e)
-        AND (?1 IS NULL OR l.tenant_id = ?1)
         AND l.failed_us IS NOT NULL
         AND printf('%d/%d/%s', l.destination, l.state = 'X', l.error_code) IN (SELECT e.failure FROM examined e)
     UNION ALL

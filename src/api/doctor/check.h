@@ -178,6 +178,8 @@ void trilha_doctor_fix_by_reconciling(trilha_doctor *d, trilha_text destination)
 void trilha_doctor_lanes(trilha_doctor *d);
 /* Adds the next finding's count of lanes as evidence, unless it is 0. */
 void trilha_doctor_add_waiting(trilha_doctor *d);
+/* Adds the most frequent failure among the lanes that lack a worker at the next finding's destination, if any. */
+void trilha_doctor_add_last_failure(trilha_doctor *d);
 /* Only the blocked lanes of one tenant. */
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);
 void trilha_doctor_inbox(trilha_doctor *d);

@@ -60,8 +60,7 @@ bool trilha_doctor_add_example(trilha_doctor *d, const trilha_outbox_blocked_gro
                                        .error_code = group->error_code,
                                        .limit = 1,
                                        .by_place = true,
-                                       .cause = group->cause->id,
-                                       .message_type = d->about.message_type};
+                                       .cause = group->cause->id};
   if (filter.tenant_id.data == NULL) filter.tenant_id = d->about.tenant;
   for (const char *const *status = group->dead > 0 ? dead : failing; d->about.message_id.data == NULL; status++) {
     filter.status = trilha_text_of(*status);
@@ -69,7 +68,6 @@ bool trilha_doctor_add_example(trilha_doctor *d, const trilha_outbox_blocked_gro
         trilha_outbox_lanes(d->outbox, &filter, note_lane, &e, NULL) != TRILHA_OK)
       return false;
   }
-  if (d->about.message_type.data != NULL) return true; /* its offers to handlers are no failures */
   (void)!trilha_outbox_attempts(d->outbox, d->about.message_id, note_attempt, &e, NULL);
   describe(d, TRILHA_EXTRA_EXAMPLE, &e);
   describe(d, TRILHA_EXTRA_PUBLIC_EXAMPLE, &e);

@@ -59,14 +59,10 @@ static trilha_text brief_cause(const trilha_finding_about *about) {
   return about->code.data == NULL ? TRILHA_TEXT("LEASE_EXPIRED") : about->code;
 }
 
-static bool add_example(survey *s, const group *g) {
-  return s->examples++ < TRILHA_EXAMPLES_MAX && trilha_doctor_add_example(s->d, g);
-}
-
 /* An application without tenants has the tenant "default", a name that its team never typed. */
 static void add_whose(survey *s, const group *g) {
   trilha_doctor *d = s->d;
-  const bool named = add_example(s, g);
+  const bool named = s->examples++ < TRILHA_EXAMPLES_MAX && trilha_doctor_add_example(d, g);
   trilha_doctor_add_thrower(d);
   if (!named && g->message_type.data != NULL)
     trilha_doctor_evidence(d, "{Its type is|All that failed are} `%.*s`",
@@ -183,23 +179,27 @@ static trilha_status add_version(void *command, const trilha_outbox_entry *entry
   return TRILHA_CANCELLED; /* each destination has the same */
 }
 
-/* It names the version, because a handler may take the type's others. The command reaches all tenants, and cannot be
- * undone, so it is in no tenant's report and is not the finding's fix. */
-static void add_discard_command(survey *s, const group *g) {
-  trilha_doctor *d = s->d;
-  TRILHA_BUFFER_SCOPED words = {0};
-  if (s->tenant.data != NULL) return;
-  trilha_doctor_add_word(&words, g->destination);
-  if (d->about.message_type.data == NULL) {
-    trilha_buffer_add_string(&words, " --wait-reason no_handler");
-  } else {
-    trilha_buffer_add_string(&words, " --all-of-type");
-    trilha_doctor_add_word(&words, d->about.message_type);
-    if (!add_example(s, g) ||
-        trilha_outbox_message(d->outbox, d->about.message_id, add_version, &words, NULL) != TRILHA_CANCELLED)
-      return;
-    d->about.message_id = (trilha_text){0}; /* it has no error to show */
-  }
+static trilha_status keep_head(void *user, const trilha_outbox_lane *lane) {
+  trilha_buffer_add_format(user, "%.*s%c%.*s", TEXT_ARGUMENTS(lane->message_type), '\0',
+                           TEXT_ARGUMENTS(lane->message_id));
+  return TRILHA_OK;
+}
+
+/* The command takes one head's type, also behind the heads. It names the version, because a handler may take the type's
+ * others. It reaches all tenants, and cannot be undone, so it is in no tenant's report and is not the finding's fix. */
+static void add_discard_command(trilha_doctor *d, bool has_route) {
+  const trilha_outbox_lanes_filter filter = {.destination = d->about.destination,
+                                             .error_code = has_route ? d->about.code : (trilha_text){0},
+                                             .limit = 1,
+                                             .message_type = d->about.message_type};
+  TRILHA_BUFFER_SCOPED head = {0}, words = {0};
+  if (trilha_outbox_lanes(d->outbox, &filter, keep_head, &head, NULL) != TRILHA_OK || head.size == 0) return;
+  const char *type = trilha_buffer_text(&head).data, *id = type + strlen(type) + 1;
+  trilha_doctor_add_word(&words, filter.destination);
+  trilha_buffer_add_string(&words, " --all-of-type");
+  trilha_doctor_add_word(&words, trilha_text_of(type));
+  if (has_route && trilha_outbox_message(d->outbox, trilha_text_of(id), add_version, &words, NULL) != TRILHA_CANCELLED)
+    return;
   trilha_doctor_extra(
       d, TRILHA_EXTRA_COMMANDS,
       "To discard them for good, run `trilha outbox discard --destination%s --reason unhandled --yes`",
@@ -207,12 +207,12 @@ static void add_discard_command(survey *s, const group *g) {
       trilha_buffer_text(&words).data);
 }
 
-static void report_unhandled(survey *s, const group *g) {
+static void report_unhandled(const survey *s, const group *g) {
   trilha_doctor *d = s->d;
   const bool has_route = trilha_text_is(g->code, "NO_HANDLER");
   if (has_route) d->about.message_type = g->message_type;
   d->about.actions = TRILHA_ACTION_DISCARD_LANES;
-  add_discard_command(s, g);
+  if (s->tenant.data == NULL) add_discard_command(d, has_route);
   trilha_doctor_add_waiting(d);
   fix_for_tenant(d, "outbox lanes");
   const trilha_finding_level level =
@@ -258,6 +258,26 @@ static void add_failure(survey *s, const group *g) {
     about->actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
   trilha_doctor_name_time_limit(s->d);
   add_whose(s, g);
+}
+
+/* A worker that makes single runs has always ended by now, so its failures show here or nowhere. */
+void trilha_doctor_add_last_failure(trilha_doctor *d) {
+  const group *g;
+  for (size_t i = 0; (g = trilha_doctor_group_at(d, i)) != NULL; i++)
+    if (g->wait_reason == TRILHA_WAIT_NO_WORKER && g->code.data != NULL &&
+        trilha_text_equal(g->destination, d->about.destination))
+      break;
+  if (g == NULL) return;
+  d->about.code = g->code;
+  d->about.cause = g->error_text;
+  if (!trilha_doctor_add_example(d, g)) return;
+  trilha_doctor_add_thrower(d);
+  const char *stop = d->extras[TRILHA_EXTRA_COMMANDS].size > 0 ? ". " : "";
+  const char *command = g->lanes == 1 ? "retry" : "outbox probe --destination";
+  const trilha_text operand = g->lanes == 1 ? d->about.message_id : g->destination;
+  trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "%sAfter a fix, `trilha %s %.*s` ends the backoff",
+                      "%sApós uma correção, `trilha %s %.*s` encerra o backoff", stop, command,
+                      TEXT_ARGUMENTS(operand));
 }
 
 /* Whether --code alone could select another cause's messages too, or only a part of these. */

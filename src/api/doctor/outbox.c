@@ -174,6 +174,7 @@ static void report_no_worker(const staffing *s, const stuck *to) {
   } else {
     advise_on_undeclared(s, to);
   }
+  if (part == NULL || !part->failing) trilha_doctor_add_last_failure(d);
   if (part != NULL && part->failing) {
     d->about.code = trilha_text_of(part->code);
     d->about.cause = trilha_text_of(part->cause);
@@ -300,7 +301,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &explained);
   for (size_t i = 0; i < s.stuck_count; i++) {
     const trilha_text name = trilha_text_of(s.stuck[i].name);
-    if (!lists(&explained, name) && trilha_doctor_waiting(d, name, TRILHA_WAIT_RATE_LIMIT) == 0)
+    if (s.stuck[i].has_worker ? trilha_doctor_waiting(d, name, TRILHA_WAIT_RATE_LIMIT) == 0 : !lists(&explained, name))
       report_stuck(&s, &s.stuck[i]);
   }
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);

@@ -96,7 +96,8 @@ static trilha_status add_reasons(trilha_outbox *outbox, const collector *c, tril
     trilha_outbox_lane lane = all[i].lane;
     lane.cause = &(trilha_cause){.error_class = one->error_class, .location = one->error_location};
     one->wait_reason = trilha_waits_reason_of(&waits, &lane);
-    one->is_stuck |= one->wait_reason != TRILHA_WAIT_NONE && one->wait_reason != TRILHA_WAIT_RATE_LIMIT;
+    one->is_stuck |= one->wait_reason != TRILHA_WAIT_NONE && one->wait_reason != TRILHA_WAIT_NO_WORKER &&
+                     one->wait_reason != TRILHA_WAIT_RATE_LIMIT;
     one->can_retry &= one->wait_reason != TRILHA_WAIT_NO_HANDLER;
   }
   trilha_waits_done(&waits);

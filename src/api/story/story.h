@@ -46,7 +46,7 @@ typedef struct trilha_story_delivery {
   struct trilha_story_delivery *next;
   trilha_text destination, status;
   int64_t dead_letter; /* its number, or 0 */
-  bool is_stuck;       /* its lane waits for another reason than a limit */
+  bool is_stuck;       /* it has failed, is held, or waits behind such a message */
   bool can_retry;      /* it, or the message ahead of it, has failed, is not being sent, and has a handler */
   /* The head of its lane, if that is another message. The members after these then describe the head. */
   trilha_text head_id, head_type, head_status;

@@ -160,6 +160,7 @@ trilha_status trilha_outbox_blocked(trilha_outbox *outbox, const trilha_outbox_b
   trilha_status status = trilha_waits_read(outbox, f.tenant_id, f.heads_max, &waits, error);
   const trilha_wait *rows = (const void *)waits.rows.data;
   for (size_t i = 0; status == TRILHA_OK && i < waits.rows.size / sizeof *rows; i++) {
+    if (f.tenant_id.data != NULL && !trilha_text_equal(f.tenant_id, rows[i].facts.tenant_id)) continue;
     const group one = group_of(&rows[i], f.by_cause);
     if (rows[i].reason != TRILHA_WAIT_NONE) trilha_buffer_append(&groups, &one, sizeof one);
     status = trilha_buffer_check(&groups, error);

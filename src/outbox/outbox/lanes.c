@@ -22,12 +22,20 @@ typedef struct lane_page {
   int64_t rows, place;       /* of the last query: how many it returned, and the last one's place */
 } lane_page;
 
+/* Whether an exception counts as an outage depends on how many lanes have it, which a bulk action changes. */
+static bool has_reason(const trilha_outbox_lane *lane, const trilha_outbox_lanes_filter *f) {
+  const bool of_exception = f->cause.data != NULL && lane->cause != NULL;
+  const trilha_wait_reason own = lane->wait_reason, wanted = f->wait_reason;
+  return own == wanted || (of_exception && (own == TRILHA_WAIT_FAILING || trilha_wait_is_outage(own)) &&
+                           (wanted == TRILHA_WAIT_FAILING || trilha_wait_is_outage(wanted)));
+}
+
 static bool is_wanted(const lane_page *page, const trilha_outbox_lane *lane) {
   const trilha_outbox_lanes_filter *f = page->filter;
   int64_t created_us = 0;
   if (page->hold == (lane->held.data == NULL ? ONLY_HELD : NOT_HELD)) return false;
   if (f->message_type.data != NULL && !trilha_text_equal(f->message_type, lane->message_type)) return false;
-  if (f->wait_reason != TRILHA_WAIT_NONE && f->wait_reason != lane->wait_reason) return false;
+  if (f->wait_reason != TRILHA_WAIT_NONE && !has_reason(lane, f)) return false;
   return page->created_before_us == 0 ||
          (trilha_timestamp_parse(lane->head_at, &created_us) && created_us < page->created_before_us);
 }
@@ -149,10 +157,8 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
     if (status != TRILHA_OK || page.aggregate_id == 0) return status;
     select_aggregate(&query, &page);
   }
-  /* An aggregate has the reason that the overview gives, which depends on other tenants' lanes too. */
-  const trilha_text tenant = page.aggregate_id == 0 ? f.tenant_id : (trilha_text){0};
   if (f.with_wait_reasons || f.wait_reason != TRILHA_WAIT_NONE)
-    status = trilha_waits_read(outbox, tenant, TRILHA_WAITS_HEADS_MAX, &page.waits, error);
+    status = trilha_waits_read(outbox, f.tenant_id, TRILHA_WAITS_HEADS_MAX, &page.waits, error);
   for (bool is_full = true; status == TRILHA_OK && page.left > 0 && is_full; is_full = page.rows == query.limit) {
     page.rows = 0;
     status = trilha_statement_on_outbox(outbox->store, trilha_sql_lanes(&query, visit_lane, &page), error);

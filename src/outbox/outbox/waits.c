@@ -143,11 +143,14 @@ static void find_outage(run cause, int64_t failed) {
     if (w->reason == TRILHA_WAIT_FAILING) w->reason = outage_of(&w->facts);
 }
 
-/* The untried lanes behind a breaker share its outage, if it has one. */
+/* The untried lanes behind a breaker share its outage, unless other failures explain why it is open. */
 static void spread_outage(run rows, int64_t failed) {
-  bool has_outage = false;
-  for (const trilha_wait *w = rows.first; w < rows.end; w++)
+  bool has_outage = false, has_failure = false;
+  for (const trilha_wait *w = rows.first; w < rows.end; w++) {
     has_outage |= trilha_wait_is_outage(w->reason) || trilha_text_is(w->facts.held, "ENDPOINT_GONE");
+    has_failure |= trilha_text_is(w->facts.state, "failed");
+  }
+  has_outage |= !has_failure;
   for (trilha_wait *w = rows.first; has_outage && w < rows.end; w++)
     if (w->reason == TRILHA_WAIT_NONE && is_behind_breaker(&w->facts)) w->reason = outage_of(&w->facts);
 }
@@ -156,10 +159,8 @@ static void find_outages(run destination, int64_t failed) {
   for (const trilha_wait *w = destination.first; w < destination.end; w++)
     if (trilha_text_is(w->facts.state, "failed") && w->reason >= TRILHA_WAIT_OUTAGE) failed += w->facts.lanes;
   each_run(destination, by_cause, find_outage, failed);
-  if (destination.first->facts.is_down)
-    spread_outage(destination, failed);
-  else
-    each_run(destination, by_tenant, spread_outage, failed);
+  if (destination.first->facts.is_down) spread_outage(destination, failed);
+  each_run(destination, by_tenant, spread_outage, failed);
 }
 
 static trilha_status note_rate(void *user, const trilha_sql_destination_limits_row *row, trilha_error *err) {
@@ -205,25 +206,36 @@ void trilha_waits_done(trilha_waits *waits) {
   *waits = (trilha_waits){0};
 }
 
-static bool has_lane(const facts *f, const trilha_outbox_lane *lane, const char *state) {
+static bool has_lane(const facts *f, const trilha_outbox_lane *lane) {
   const trilha_cause cause = lane->cause != NULL ? *lane->cause : (trilha_cause){0};
-  return (f->tenant_id.data == NULL || trilha_text_equal(f->tenant_id, lane->tenant_id)) &&
-         trilha_text_equal(f->destination, lane->destination) && trilha_text_is(f->state, state) &&
-         trilha_text_equal(f->error_code, lane->error_code) &&
-         (f->cause.data == NULL || (trilha_text_equal(f->error_class, cause.error_class) &&
-                                    trilha_text_equal(f->error_location, cause.location)));
-}
-
-trilha_wait_reason trilha_waits_reason_of(const trilha_waits *waits, const trilha_outbox_lane *lane) {
   const char *state = trilha_text_is(lane->status, "DeadLettered")          ? "dead"
                       : lane->failed_at.data != NULL                        ? "failed"
                       : lane->attempts > 0 && lane->error_code.data == NULL ? "crashed"
                                                                             : "untried";
-  const run all = all_of(waits);
-  for (const trilha_wait *w = all.first; w != all.end; w++) {
-    if (!has_lane(&w->facts, lane, state)) continue;
-    const bool has_passed = w->reason == TRILHA_WAIT_RATE_LIMIT && trilha_text_is(lane->status, "Dispatching");
-    return has_passed ? TRILHA_WAIT_NONE : w->reason;
-  }
-  return TRILHA_WAIT_NONE;
+  return trilha_text_is(f->state, state) && trilha_text_equal(f->error_code, lane->error_code) &&
+         (f->cause.data == NULL || (trilha_text_equal(f->error_class, cause.error_class) &&
+                                    trilha_text_equal(f->error_location, cause.location)));
+}
+
+static int by_destination_and_tenant(const void *a, const void *b) {
+  const int order = by_destination(a, b);
+  return order != 0 ? order : by_tenant(a, b);
+}
+
+/* find_outages() has left the rows in that order. */
+static const trilha_wait *find(run all, const trilha_outbox_lane *lane, trilha_text tenant) {
+  const facts key = {.destination = lane->destination, .tenant_id = tenant};
+  const trilha_wait *w = bsearch(&key, all.first, (size_t)(all.end - all.first), sizeof *w, by_destination_and_tenant);
+  while (w != NULL && w > all.first && by_destination_and_tenant(w - 1, &key) == 0) w--;
+  for (; w != NULL && w < all.end && by_destination_and_tenant(w, &key) == 0; w++)
+    if (has_lane(&w->facts, lane)) return w;
+  return NULL;
+}
+
+trilha_wait_reason trilha_waits_reason_of(const trilha_waits *waits, const trilha_outbox_lane *lane) {
+  if (waits->rows.size == 0) return TRILHA_WAIT_NONE;
+  const trilha_wait *w = find(all_of(waits), lane, lane->tenant_id);
+  if (w == NULL) w = find(all_of(waits), lane, (trilha_text){0});
+  const bool is_sent = trilha_text_is(lane->status, "Dispatching");
+  return w == NULL || (w->reason == TRILHA_WAIT_RATE_LIMIT && is_sent) ? TRILHA_WAIT_NONE : w->reason;
 }

@@ -22,7 +22,8 @@ typedef struct trilha_waits {
   trilha_buffer rows; /* of trilha_wait */
 } trilha_waits;
 
-/* `tenant` absent: all. `heads_max` is that of trilha_outbox_blocked_filter. */
+/* With `tenant`, only that one's rows are complete, and the others just serve to find its reasons. `heads_max` is that
+ * of trilha_outbox_blocked_filter. */
 trilha_status trilha_waits_read(trilha_outbox *outbox, trilha_text tenant, int64_t heads_max, trilha_waits *waits,
                                 trilha_error *error) TRILHA_MUST_USE;
 void trilha_waits_done(trilha_waits *waits);

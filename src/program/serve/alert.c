@@ -96,6 +96,7 @@ static void count_finding(census *c, const trilha_finding *f) {
   /* A check that failed has a code and no kind. */
   if (is_away || f->level == TRILHA_FINDING_SKIPPED || (f->about.kind == NULL && f->about.code.data != NULL))
     *(of_log ? &c->log_unknown : &c->outbox_unknown) = true;
+  c->outbox_unknown |= trilha_finding_is(f, "copy_held"); /* it stands for the inherited lanes' other findings */
   c->values[OUTBOX_DEAD] += f->about.dead;
   if (is_away)
     c->values[of_log ? STORE : OUTBOX]++;

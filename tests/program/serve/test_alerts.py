@@ -85,6 +85,7 @@ def test_a_lane_that_has_long_waited_for_a_kafka_topic_alerts_although_no_breake
         outbox.ask("DROP TRIGGER " + ("" if KIND == "postgresql" else "{p}") + "outbox_message_" + trigger)
         outbox.ask("UPDATE {p}outbox_message SET " + age)
         outbox.ask("UPDATE {p}outbox_lane SET error_code = 'KAFKA_TOPIC_MISSING', " + failure)
+        outbox.pretend_worker()
         server.until(lambda: told(server) == ["outbox_outage firing 1 1"], seconds=60)
         outbox.work()
         server.until(lambda: told(server)[1:] == ["outbox_outage resolved 0 1"], seconds=60)

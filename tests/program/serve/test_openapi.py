@@ -67,7 +67,7 @@ def bodies(chance, api, operation, event_id):
              "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"], "where": [["pedido=P-1"], ["total=1", "cliente=x"]],
              "origem": ["loja"], "correlacao_id": [CORRELATION], "aggregate_type": ["invoice"], "aggregate_key": ["1"], "apos": ["7"],
              "timestamp_inicio": ["2026-01-01"], "timestamp_fim": ["1h"], "subject": ["cidadao-17"], "kind": ["cliente"], "grupo": ["trilha.D-4"],
-             "part": ["worker/billing/erp"], "request": ["1"],
+             "part": ["worker/billing/erp"], "request": ["1"], "message_type": ["invoice.issued"],
              "newest_id": ["1", "7"], "since": ["2h", "2026-01-01"], "reconciliation": ["they know it"], "message_id": [event_id, CORRELATION], "payload": ['{"a":1}', '{"b": "é"}']}
 
     def value(name, rule):

@@ -37,14 +37,6 @@ def gauge(instance: Any, name: str) -> Any:
     return instance.metric(f'trilha_outbox_{name}{{source="billing",destination="erp"}}')
 
 
-def pretend_worker(site: Clinic) -> None:
-    """A heartbeat without a process, so that the lanes stay as they are and have a worker."""
-    columns, now, later = (("started_at, seen_at, expected_by", "now()", "now() + interval '1 h'") if KIND == "postgresql" else
-                           ("started_us, seen_us, expected_us", "unixepoch() * 1000000", "(unixepoch() + 3600) * 1000000"))
-    site.ask(f"INSERT INTO {{p}}outbox_worker (worker, destinations, threads, holds, {columns}) "
-             f"VALUES ('w', 'erp', 1, '{{{{\"erp\": \"\"}}}}', {now}, {now}, {later})")
-
-
 def test_a_paused_tenant_waits_alone_and_is_audited() -> None:
     with Clinic() as site:
         site.configure(site.erp() + ", " + site.erp("b").replace("erp,", "crm,"), access=", tenant_claim: tenant")
@@ -123,7 +115,7 @@ def test_a_message_that_keeps_failing_becomes_a_problem() -> None:
         send(site, "acme", "bad")
         site.run("worker", "run", "--source", "billing", "-d", "erp", "--once", "--exec", "false")
         assert [f["kind"] for f in site.doctor()] == ["no_worker"]
-        pretend_worker(site)
+        Outbox.pretend_worker(site)
         assert {f["kind"]: f for f in site.doctor()}["lanes_failing"]["level"] == "warning"
         site.ask(f"UPDATE {LANES} SET " + ("failing_since = failing_since - interval '4 min'" if KIND == "postgresql" else
                                            "failing_since_us = failing_since_us - 240000000"))
@@ -155,7 +147,7 @@ def test_of_ten_thousand_failing_tenants_ten_are_named_within_the_time_limit_of_
         now, never = ("now()", "NULL::timestamptz") if KIND == "postgresql" else ("1", "NULL")
         site.ask(f"INSERT INTO {{p}}outbox_tenant_breaker "
                  f"SELECT destination, tenant_id, {now}, 'held', {now}, 5, 1, {now}, {now}, {never}, {now}, {never}, {now}, 'X' FROM {LANES}")
-        pretend_worker(site)
+        Outbox.pretend_worker(site)
         found = site.doctor()
         assert [f["kind"] for f in found] == 11 * ["tenant_failing"] and found[0]["headline"] == "9990 more tenants keep failing at erp", found
         instance = site.start("--only", "api")

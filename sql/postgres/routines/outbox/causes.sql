@@ -57,6 +57,7 @@ $$;
 -- `state` is 'dead', 'failed' (also if that used no attempt, and while it is retried), 'crashed' or 'untried'. `cause`
 -- is 'none' for a failure without an exception. It is NULL, like the type, if more than p_heads_max lanes have failed
 -- with that code at the destination. The breaker is the destination's while that is down, and else the tenant's.
+-- With p_tenant it is always the tenant's, but all tenants have their rows, since a reason depends on them.
 -- No locks. Reads every lane, and again if some have failed.
 CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
     RETURNS TABLE (destination text, tenant_id text, state text, held text, error_code text, cause text,
@@ -79,7 +80,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
     ), grouped AS MATERIALIZED (
         SELECT g.*,
             CASE WHEN g.failed_at IS NOT NULL THEN concat(g.destination, g.state = 'X', g.error_code) END AS failure
-        FROM {{p}}outbox_lane_groups(p_tenant, true) g
+        FROM {{p}}outbox_lane_groups(NULL, true) g
     ), examined AS MATERIALIZED (
         SELECT g.failure
         FROM grouped g
@@ -109,7 +110,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waits(p_tenant text, p_heads_max bigint)
                 l.error_code, l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
             FROM {{p}}outbox_lane l
             WHERE EXISTS (TABLE examined)
-                AND (p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")
                 AND l.failed_at IS NOT NULL
                 AND concat(l.destination, l.state = 'X', l.error_code) IN (TABLE examined)
             UNION ALL
@@ -188,7 +188,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
         WHERE w.state <> 'dead'
             AND NOT (p_by_cause AND w.error_class IS NOT NULL AND w.held = 'BREAKER_OPEN' AND NOT w.only_probes)) x
         ON true
-    WHERE w.state <> 'untried' OR w.held IS NOT NULL
+    WHERE (w.state <> 'untried' OR w.held IS NOT NULL) AND (p_tenant IS NULL OR w.tenant_id = p_tenant)
     GROUP BY 1, 2, 3, 12
     ORDER BY 2, 4 DESC, 1, 3, 12
     LIMIT p_limit

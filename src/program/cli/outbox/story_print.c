@@ -19,8 +19,8 @@ static void add_aggregate(trilha_buffer *out, const trilha_story_step *step) {
 
 /* Whether something else than its own failure keeps the head from being sent. */
 static bool is_held(const trilha_story_delivery *one) {
-  return one->is_stuck && one->wait_reason != TRILHA_WAIT_NONE && one->wait_reason != TRILHA_WAIT_DEAD &&
-         one->wait_reason < TRILHA_WAIT_TOPIC_FAILING;
+  return one->wait_reason != TRILHA_WAIT_NONE && one->wait_reason != TRILHA_WAIT_NO_WORKER &&
+         one->wait_reason != TRILHA_WAIT_DEAD && one->wait_reason < TRILHA_WAIT_TOPIC_FAILING;
 }
 
 static trilha_text state_of(const trilha_cli *cli, const trilha_story_step *step, const trilha_story_delivery *one) {
@@ -29,6 +29,7 @@ static trilha_text state_of(const trilha_cli *cli, const trilha_story_step *step
                                                      ? (trilha_cli_words){"In the log", "No log"}
                                                      : (trilha_cli_words){"No route", "Sem rota"}));
   if (one->dead_letter > 0) return TRILHA_TEXT("Dead letter");
+  if (one->wait_reason == TRILHA_WAIT_NO_WORKER && !one->is_stuck) return label_of(cli, TRILHA_TEXT("no_worker"));
   if (is_held(one)) return label_of(cli, TRILHA_TEXT("held"));
   return label_of(cli, one->is_stuck && one->head_id.data != NULL ? TRILHA_TEXT("waiting") : one->status);
 }
@@ -131,6 +132,9 @@ static void print_stuck(const trilha_cli_targets *t, const trilha_story_step *st
     trilha_cli_tell(cli, " failed", " falhou");
   put_part(cli, (trilha_cli_words){": ", ": "}, one->error_class.size > 0 ? one->error_class : one->error_code);
   put_part(cli, (trilha_cli_words){" in ", " em "}, one->error_location);
+  if (one->wait_reason == TRILHA_WAIT_NO_WORKER)
+    trilha_cli_tell(cli, ". No worker delivers to that destination now",
+                    ". Nenhum worker entrega para esse destino agora");
   trilha_cli_puts(&cli->out, ".\n");
   put_commands(t, step, one);
 }

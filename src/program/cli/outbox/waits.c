@@ -34,9 +34,9 @@ static const struct {
       "retida: nenhum worker do destino está pegando faixas; veja `trilha worker list`"}},
     {TRILHA_WAIT_NO_HANDLER, NULL,
      {"no_handler: no handler takes these messages, so a retry sends nothing; bring it back, or run `trilha outbox "
-      "discard --destination NAME --wait-reason no_handler --reason TEXT`",
+      "discard --destination NAME --all-of-type TYPE --reason TEXT`",
       "no_handler: nenhum handler aceita estas mensagens, e repeti-las não envia nada; traga-o de volta, ou execute "
-      "`trilha outbox discard --destination NAME --wait-reason no_handler --reason TEXT`"}},
+      "`trilha outbox discard --destination NAME --all-of-type TYPE --reason TEXT`"}},
     {TRILHA_WAIT_OUTAGE, NULL,
      {"BREAKER_OPEN: the tenant or destination keeps failing; `trilha outbox breakers` shows why, and the next probe",
       "BREAKER_OPEN: o tenant ou o destino falha; `trilha outbox breakers` mostra por quê, e a próxima sondagem"}},
