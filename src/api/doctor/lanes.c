@@ -194,7 +194,7 @@ static void add_discard_command(trilha_doctor *d, bool has_route) {
                                              .message_type = d->about.message_type};
   TRILHA_BUFFER_SCOPED head = {0}, words = {0};
   if (trilha_outbox_lanes(d->outbox, &filter, keep_head, &head, NULL) != TRILHA_OK || head.size == 0) return;
-  const char *type = trilha_buffer_text(&head).data, *id = type + strlen(type) + 1;
+  const char *type = head.data, *id = type + strlen(type) + 1;
   trilha_doctor_add_word(&words, filter.destination);
   trilha_buffer_add_string(&words, " --all-of-type");
   trilha_doctor_add_word(&words, trilha_text_of(type));

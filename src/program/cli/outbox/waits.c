@@ -17,9 +17,6 @@ static const struct {
     {TRILHA_WAIT_TENANT_PAUSED, NULL,
      {"an operator paused the tenant: `trilha outbox resume --tenant ID --reason TEXT` ends that",
       "um operador pausou o tenant: `trilha outbox resume --tenant ID --reason TEXT` encerra a pausa"}},
-    {TRILHA_WAIT_NO_WORKER, NULL,
-     {"no_worker: nothing is sent until a worker or an application delivers to the destination",
-      "no_worker: nada é enviado até que um worker ou uma aplicação entregue para o destino"}},
     {TRILHA_WAIT_HELD, "PATH_HELD",
      {"PATH_HELD: another dispatcher delivers that type; stop it, then `trilha outbox take PATTERN --reason TEXT`",
       "PATH_HELD: outro despachante entrega esse tipo; pare-o, depois `trilha outbox take PATTERN --reason TEXT`"}},
@@ -48,12 +45,13 @@ static const struct {
 
 trilha_text trilha_cli_hold_of(trilha_wait_reason reason, trilha_text held) {
   const trilha_text name = trilha_text_of(trilha_wait_reason_name(reason));
-  if (reason == TRILHA_WAIT_NO_WORKER || reason == TRILHA_WAIT_RATE_LIMIT) return name;
+  if (reason == TRILHA_WAIT_RATE_LIMIT) return name;
   if (reason == TRILHA_WAIT_COPY) return TRILHA_TEXT("COPY_HELD");
   if (reason == TRILHA_WAIT_NO_HANDLER) return trilha_text_is(held, "ROUTE_REMOVED") ? held : name;
   if (reason == TRILHA_WAIT_OUTAGE || reason == TRILHA_WAIT_TENANT_OUTAGE)
     return held.data != NULL ? held : TRILHA_TEXT("BREAKER_OPEN");
-  return reason != TRILHA_WAIT_NONE && reason < TRILHA_WAIT_DEAD ? held : (trilha_text){0};
+  if (reason == TRILHA_WAIT_NONE || reason == TRILHA_WAIT_NO_WORKER) return (trilha_text){0};
+  return reason < TRILHA_WAIT_DEAD ? held : (trilha_text){0};
 }
 
 void trilha_cli_waits_note(trilha_cli_waits *waits, trilha_wait_reason reason, trilha_text held) {
