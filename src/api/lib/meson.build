@@ -94,7 +94,7 @@ endif
 libs_trilha = both_libraries('trilha', api_sources,
   include_directories : [include_public, include_modules],
   link_args : never_unloaded, # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
-  link_whole : rooms_of_library, soversion : '1', install : true)
+  link_whole : rooms_of_library, soversion : '2', install : true)
 dep_trilha = declare_dependency(link_with : libs_trilha.get_shared_lib(), include_directories : include_public)
 dep_trilha_static = declare_dependency(link_with : libs_trilha.get_static_lib(), include_directories : include_public,
   dependencies : system_libraries)

@@ -48,7 +48,7 @@ def test_every_public_header_is_installed_and_none_needs_a_private_one():
 
 def test_shared_library_is_named_for_its_major_version():
     dynamic = output("objdump", "-p", str(SHARED))
-    assert re.search(r"SONAME\s+libtrilha\.so\.1$", dynamic, re.M), dynamic
+    assert re.search(r"SONAME\s+libtrilha\.so\.2$", dynamic, re.M), dynamic
 
 
 def test_global_symbols_of_the_static_library_begin_with_trilha():
