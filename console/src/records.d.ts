@@ -1278,7 +1278,7 @@ export interface StoryDelivery {
   destination: string;
   /** of the message or the dead letter, or `delayed` */
   status: string;
-  /** its lane waits for another reason than a limit */
+  /** it has failed, is held, or waits behind such a message */
   stuck: boolean;
   /** its number */
   dead_letter: string | null;

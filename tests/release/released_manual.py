@@ -17,6 +17,8 @@ FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/
 UPGRADE_STEPS: dict[str, list[tuple[str, str, str]]] = {"0.8.0": [
     # The example creates its handler's connection, which a test's handler also takes.
     ("examples/dotnet/*/*.cs", r"(Handle<RequestChanged, \w+>)\(\)", r"\1(isolationLevel: System.Data.IsolationLevel.ReadCommitted)"),
+    # The page's scene has no worker, which now comes first.
+    ("docs/operating/runbook.md", r"crm keeps failing \(COMMAND_FAILED\)", "no worker delivers to crm"),
     *((files, r'export TRILHA_KEYRING="?file:\$PWD/keys"?', r"\g<0> TRILHA_ERASURE_LEDGER=$PWD/keys.erasures")
       for files in ("docs/event-log/sealed-fields.md", "tests/docs/before/docs-event-log-keys.md.sh")),
 ]}
