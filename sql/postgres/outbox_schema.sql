@@ -1104,6 +1104,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lease_state(smallint, text, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_report(smallint, text, bigint, text, text, bigint, bigint, timestamptz, tid, boolean, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_saved_lease(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_saved_give_back(uuid, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, jsonb, bigint)', 'relay', 'EXECUTE', ''),
@@ -1627,6 +1628,11 @@ CREATE FUNCTION billing.outbox_save_usual(p_tenants text[], p_types text[], p_ke
     LANGUAGE plpgsql
     SET enable_nestloop TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_saved_give_back(p_message uuid, p_lease_ms bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql STABLE SECURITY DEFINER

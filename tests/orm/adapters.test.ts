@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes, randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { type TestContext, after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
@@ -580,6 +581,29 @@ describe('adapters', { timeout: 300_000 }, () => {
     await assert.rejects(run(undo), /undone/);
     await run(ignore);
     assert.deepEqual([seen, await messagesOf(plain), await messagesOf(found)], [[2], 1, 1]);
+  });
+
+  test('Sequelize: a hook after the commit can wait for a message that has leased its lane', async (t) => {
+    const { db } = sequelize(t);
+    const bus = await openBus({ store: url, logger: ignore });
+    t.after(() => bus.close());
+    await bus.installOutbox({ schema: 'hooked', routes: { kept: 'local' } });
+    const own = new Outbox({ schema: 'hooked', origin: 'shop' });
+    const handled = new EventEmitter();
+    own.startRelay(bus, { handlers: { local: (one) => void handled.emit(one.aggregate_key) }, leaseMs: 600_000 });
+    const seen: string[] = [];
+    while (seen.length === 0)
+      await transaction(db, async (tx) => {
+        const key = randomUUID();
+        await own.enqueue(tx, message(key));
+        const [leased] = await db.query(
+          `SELECT 1 FROM hooked.outbox_lane WHERE aggregate_key = '${key}' AND state = 'L'`,
+        );
+        if (leased.length === 0) return;
+        const delivery = once(handled, key, { signal: AbortSignal.timeout(60_000) });
+        tx.afterCommit(() => delivery.then(() => void seen.push('handled')));
+      });
+    assert.deepEqual(seen, ['handled']);
   });
 
   test('Sequelize: the transaction of useCLS() is ambient, and allowSeparateCommit() leaves it', async (t) => {

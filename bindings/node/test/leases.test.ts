@@ -52,7 +52,7 @@ async function scene(t: TestContext, options: Partial<RelayOptions> = {}) {
     });
   // No poll comes in time, so every message must be passed on or cause a wake-up.
   const all = { stock: handler('stock'), mail: handler('mail') };
-  outbox.startRelay(bus, { handlers: all, pollIntervalMs: 600_000, ...options });
+  const relay = outbox.startRelay(bus, { handlers: all, pollIntervalMs: 600_000, ...options });
 
   /** Returns how many lanes the enqueue has leased. */
   async function enqueue(tx: Tx, message: OutboxMessage): Promise<number> {
@@ -77,7 +77,7 @@ async function scene(t: TestContext, options: Partial<RelayOptions> = {}) {
   await idle();
   const keys = (): string[] => calls.map(({ aggregate_key }) => aggregate_key);
   const warnings = (): string[] => logged.filter(({ level }) => level !== 'info').map(({ name }) => name);
-  return { store, outbox, pool, handlers, trips, calls, claimed, keys, warnings, enqueue, idle, deliver };
+  return { store, outbox, relay, pool, handlers, trips, calls, claimed, keys, warnings, enqueue, idle, deliver };
 }
 
 const attemptsOf = (calls: object[]): unknown[] => calls.map((call) => (call as { attempt?: number }).attempt);
@@ -159,16 +159,22 @@ const ROLLBACKS: Record<string, (pool: Pool, leased: (tx: Tx) => Promise<void>) 
     ),
 };
 
-for (const traced of [false, true])
-  test(`no handler gets a leased message that was rolled back${traced ? ', under a tracer' : ''}`, async (t) => {
-    if (traced) wrapQuery(t);
-    const { pool, enqueue, deliver, keys, claimed, warnings } = await scene(t);
-    for (const [what, undo] of Object.entries(ROLLBACKS)) {
-      await undo(pool, async (tx) => assert.equal(await enqueue(tx, order('undone')), 1, what));
-      await deliver(order(what));
-    }
-    assert.deepEqual([keys(), claimed, warnings()], [Object.keys(ROLLBACKS), [], []]);
-  });
+test('no handler gets a leased message that was rolled back', async (t) => {
+  const { pool, enqueue, deliver, keys, claimed, warnings } = await scene(t);
+  for (const [what, undo] of Object.entries(ROLLBACKS)) {
+    await undo(pool, async (tx) => assert.equal(await enqueue(tx, order('undone')), 1, what));
+    await deliver(order(what));
+  }
+  assert.deepEqual([keys(), claimed, warnings()], [Object.keys(ROLLBACKS), [], []]);
+});
+
+test('under a tracer, a message is claimed', async (t) => {
+  const { pool, enqueue, keys, claimed } = await scene(t);
+  wrapQuery(t);
+  assert.equal(await transaction(pool, (tx) => enqueue(tx, order('1'))), 0);
+  await until(() => keys().length > 0);
+  assert.deepEqual(claimed, ['1']);
+});
 
 test("a message that takes an undone one's place is delivered instead of it", async (t) => {
   const { outbox, pool, enqueue, idle, calls } = await scene(t);
@@ -228,14 +234,67 @@ test('a lease outlasts a reset of the settings, and a lost answer to the COMMIT'
   assert.deepEqual([keys(), attemptsOf(calls), warnings()], [['reset', 'unanswered'], [1, 1], []]);
 });
 
-test('a transaction that outlasts its lease costs its message no attempt', async (t) => {
-  const { pool, enqueue, idle, calls, warnings } = await scene(t, { timeoutMs: 1000, leaseMs: 6500, maxAttempts: 1 });
+const outlast = (tx: Tx): Promise<unknown> => tx.query('SELECT pg_sleep(1.1)');
+
+test('a long transaction gives its lanes back', async (t) => {
+  const { pool, enqueue, idle, calls, claimed, warnings } = await scene(t, { maxAttempts: 1 });
   await transaction(pool, async (tx) => {
-    assert.equal(await enqueue(tx, order('1')), 1);
-    await until(async () => (await tx.query('SELECT FROM shop.outbox_lane WHERE due_at < clock_timestamp()')).rowCount);
+    assert.equal(await enqueue(tx, order('1', { message_type: 'paid' })), 2);
+    await outlast(tx);
   });
   await idle();
-  assert.deepEqual([attemptsOf(calls), warnings()], [[1], []]);
+  assert.deepEqual([attemptsOf(calls), claimed, warnings()], [[1, 1], ['1', '1'], []]);
+});
+
+test('a transaction that outlasts its relay leaves its lane to the next one', async (t) => {
+  const { store, pool, enqueue, relay } = await scene(t);
+  await transaction(pool, async (tx) => {
+    assert.equal(await enqueue(tx, order('1')), 1);
+    await relay.stop();
+  });
+  const lanes = 'SELECT state, attempts, due_at < clock_timestamp() AS is_due FROM shop.outbox_lane';
+  assert.deepEqual(await sql(store, lanes), [{ state: 'R', attempts: 0, is_due: true }]);
+});
+
+test('a long transaction commits after it has taken a role without rights', async (t) => {
+  const { pool, enqueue, idle, calls } = await scene(t);
+  await transaction(pool, async (tx) => {
+    assert.equal(await enqueue(tx, order('1')), 1);
+    await tx.query('SET LOCAL ROLE pg_monitor');
+    await outlast(tx);
+  });
+  await idle();
+  assert.deepEqual(attemptsOf(calls), [1]);
+});
+
+test('the commit of a leased message is flushed, although the work has turned that off', async (t) => {
+  const { store, pool, enqueue, idle } = await scene(t);
+  await sql(
+    store,
+    `CREATE TABLE seen (setting text);
+     CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$
+       BEGIN UPDATE seen SET setting = current_setting('synchronous_commit'); RETURN NULL; END $$;
+     CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON seen INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()`,
+  );
+  await transaction(pool, async (tx) => {
+    assert.equal(await enqueue(tx, order('1')), 1);
+    await tx.query('INSERT INTO seen DEFAULT VALUES');
+    await tx.query('SET LOCAL synchronous_commit = off');
+  });
+  await idle();
+  assert.deepEqual(await sql(store, 'SELECT setting FROM seen'), [{ setting: 'local' }]);
+});
+
+test('after a purge, a new aggregate still needs no read', async (t) => {
+  const { store, deliver, claimed } = await scene(t);
+  await sql(store, "SELECT setval('shop.outbox_highest_purged', 40)");
+  await sql(store, 'ALTER FUNCTION shop.outbox_lease_report RENAME TO unused');
+  try {
+    const { aggregate_sequence, previous_sequence } = await deliver(order('1'));
+    assert.deepEqual([Number(aggregate_sequence), Number(previous_sequence), claimed], [41, 0, []]);
+  } finally {
+    await sql(store, 'ALTER FUNCTION shop.unused RENAME TO outbox_lease_report');
+  }
 });
 
 test("an enqueue into another database leases nothing, and needs none of the relay's routes", async (t) => {

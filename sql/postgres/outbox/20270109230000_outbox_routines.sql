@@ -1143,18 +1143,17 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_find_delivery 4a610201d49fd811b73687a4d2300600439d59f5bf4a8c328c6d9c68eb7b3bbb
+-- source: outbox/outbox_find_delivery 8c21d601424c1f0e14eedba0dfbf0e7a0d82011ad40d627fbede0bd5a7cf449e
 
 -- What this server has of a delivery that another run of it began. is_lost: the message or its lane's lease is missing.
 -- previous: the last message before it that the lane has not settled. Nothing is lost if p_outbox is another outbox.
--- A message that its producer has passed to the relay has 0 there, which may be any outbox.
 -- No locks. Index: outbox_message_message_id_key, outbox_lane_leased, outbox_message_pkey.
 CREATE OR REPLACE FUNCTION {{p}}outbox_find_delivery(p_outbox bigint, p_destination text, p_message uuid,
     OUT is_lost boolean, OUT previous uuid)
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     is_lost := false;
-    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE p_outbox IN (s.outbox_id, 0)) THEN RETURN; END IF;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE s.outbox_id = p_outbox) THEN RETURN; END IF;
     SELECT (
         SELECT e.message_id
         FROM {{p}}outbox_message e
@@ -2160,7 +2159,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_save 14c922e024539ed408374c9dbd3a44a1aea6b4f10ee4ddfd36cf45468c916d16
+-- source: outbox/outbox_save 7d25513da83e7ab6f4d33a6fb80ccbca3189f1b58ee1d72835db60fbfb86e310
 
 -- Enqueues a message under an id that its caller has just made.
 -- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
@@ -2190,6 +2189,7 @@ DECLARE
     wanted text;
     number smallint;
     is_plain boolean;
+    is_first boolean;
     answer text;
 BEGIN
     BEGIN
@@ -2228,10 +2228,10 @@ BEGIN
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
         awake = k.awake | targets
     WHERE NOT k.deferred
-    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys, k.xmax = 0,
         -- only for a row that was inserted
         CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
-    INTO aggregate, sequence, at, wakes, has_keys, highest_purged;
+    INTO aggregate, sequence, at, wakes, has_keys, is_first, highest_purged;
     IF highest_purged >= sequence THEN
         sequence := highest_purged + 1;
         UPDATE {{p}}outbox_aggregate k
@@ -2266,9 +2266,10 @@ BEGIN
                 VALUES (number, p_tenant, at + p_lease_ms * interval '1 ms', aggregate, p_type, p_key, sequence, 'L',
                     p_owner, nextval('{{p}}outbox_lease_token'))
                 RETURNING format('%s%s{"aggregate_id":%s,"sequence":%s,"token":%s,"place":"%s","until":%s,"server":%s,'
-                    '"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence, l.lease_token, l.ctid,
-                    extract(epoch FROM l.due_at) * 1000000, extract(epoch FROM pg_postmaster_start_time()) * 1000000,
-                    is_plain::text)
+                    '"outbox_id":%s,"is_first":%s,"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence,
+                    l.lease_token, l.ctid, extract(epoch FROM l.due_at) * 1000000,
+                    extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+                    (SELECT s.outbox_id FROM {{p}}outbox_state s), (is_first IS TRUE)::text, is_plain::text)
                 INTO answer;
                 wakes := wakes # (1::bigint << number);
             END IF;
@@ -2293,6 +2294,29 @@ BEGIN
     VALUES (aggregate, sequence, targets, at, p_message, p_tenant, p_company, p_type, p_key, p_name, p_version,
         p_origin, p_correlation, p_causation, p_trace, coalesce(p_occurred, at), p_payload);
     RETURN answer;
+END
+$$;
+
+-- source: outbox/outbox_saved_give_back 95dc3b19df5942ac08154cd86d5796d6a52ac4ded0251b354814e8509423af75
+
+-- Makes the lanes ready that outbox_save has leased for this message in the caller's transaction, and withdraws the
+-- answer in trilha.lease. Only the caller sees these lanes, so it waits for nobody.
+-- Indexes: one entry for the message, and one of outbox_lane_due for each destination.
+CREATE OR REPLACE FUNCTION {{p}}outbox_saved_give_back(p_message uuid, p_lease_ms bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m record;
+BEGIN
+    SELECT o.tenant_id, o.aggregate_id, o.created_at INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    UPDATE {{p}}outbox_lane l
+    SET state = 'R', due_at = m.created_at, lease_owner = NULL, lease_token = 0
+    WHERE l.destination = ANY (ARRAY(SELECT d.destination FROM {{p}}outbox_destination d))
+        AND l.tenant_id = m.tenant_id
+        AND l.due_at = m.created_at + p_lease_ms * interval '1 ms'
+        AND l.aggregate_id = m.aggregate_id
+        AND l.state <> 'X'
+        AND l.state <> 'R';
+    PERFORM set_config('trilha.lease', '', true);
 END
 $$;
 

@@ -270,7 +270,11 @@ export async function runOutermost<R>(
   scope.level = level;
   pipelines.set(scope, pipeline);
   const standby = new StandbyWait();
-  const watch: Watch = (scope.watch = { ...newWatch(), inbox: attempt?.pipeline, mayLease: !level });
+  const watch: Watch = (scope.watch = { ...newWatch(), inbox: attempt?.pipeline });
+  pipeline.atCommit = {
+    before: () => watch.leases?.beforeCommit(),
+    after: (answer) => watch.leases?.end(standby.wasCancelled ? 'unknown' : 'committed', answer),
+  };
   /** Undefined until the library may commit. */
   let lastCallback: number | undefined;
   const watchedWork: Work = async (tx) => {
@@ -279,6 +283,7 @@ export async function runOutermost<R>(
     guardConnection(connection.client);
     if (scope.savepoints === undefined) await adopt(scope, client, tx);
     connection.client ??= connectionIn(scope);
+    watch.mayLease = !level && pipeline.isOpen;
     watches.set(connection.key, watch);
     try {
       result = await scope.open(tx, () => completed(tx, () => work(tx)));
@@ -299,13 +304,13 @@ export async function runOutermost<R>(
     );
     standby.check();
   } catch (error) {
-    watch.endLeases?.(lastCallback === undefined ? 'rolled back' : 'unknown');
+    watch.leases?.end(lastCallback === undefined ? 'rolled back' : 'unknown');
     const { refusal } = pipeline;
     throw refusal ? withCause(refusal, watch) : error;
   } finally {
     standby.stop();
   }
-  watch.endLeases?.('committed', pipeline.outcome?.lease);
+  watch.leases?.end('committed');
   for (const wake of watch.wakes) wake();
   for (const callback of survivingCallbacks(watch, pipeline.outcome?.lastCallback ?? lastCallback ?? 0)) {
     try {

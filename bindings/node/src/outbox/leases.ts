@@ -1,12 +1,15 @@
 // Lets a transaction's first message lease its lanes for this process's idle relay, which then needs no claim
 // (docs/adr/0144-a-save-leases-its-lane.md). The relay decides whether it has room, and the database whether a lane may be leased.
 import { randomUUID } from 'node:crypto';
+import { now } from '../foundation/timers.js';
 import type { RunningRelay } from '../relay/relay.js';
 import type { Watch } from '../transaction/watch.js';
 import type { Members } from './recorded.js';
 
 /** Each lengthens the enqueue. */
 const LEASES_MAX = 4;
+/** After a longer time the lease may have ended, or the relay may have stopped: that waits 2.5 s for a reservation. */
+const COMMIT_WITHIN_MS = 1000;
 
 /** @internal */
 export interface Leases {
@@ -22,10 +25,16 @@ function newMessageId(): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
+/** A transaction that has changed its role since the enqueue keeps its leases. */
+const giveBack = (schema: string, id: string, leaseMs: number): string =>
+  `DO $$ BEGIN PERFORM "${schema}".outbox_saved_give_back('${id}', ${leaseMs});
+  EXCEPTION WHEN insufficient_privilege THEN NULL; END $$`;
+
 /** @internal Undefined if the relay reserves no lane. Otherwise the end of the transaction passes the lanes on. */
 export function reserveLanes(
   relay: RunningRelay,
   watch: Watch,
+  schema: string,
   type: string,
   membersOf: () => Members,
 ): Leases | undefined {
@@ -43,16 +52,26 @@ export function reserveLanes(
   // The sequence, and then a line for each reserved lane.
   let lines: string[] | undefined;
   const isLeased = (index: number): boolean => lines?.[index + 1]?.startsWith('{') ?? lines === undefined;
-  watch.endLeases = (outcome, answer) => {
-    // Without this proof a savepoint may have undone the message, so the relay asks the database.
-    const survived = lines !== undefined && answer === lines.join('\n');
-    // Only the outbox knows a later message's previous_sequence, and how it has read a time.
-    const isWhole = survived && lines?.[0] === '1' && members.occurred_at === null;
-    const copy = isWhole ? JSON.stringify({ ...members, message_id: id }) : undefined;
-    for (const [index, destination] of reserved.entries()) {
-      const mayBeLeased = outcome !== 'rolled back' && isLeased(index);
-      relay.endReservation(destination, id, copy && lines?.[index + 1], copy, mayBeLeased, outcome === 'committed');
-    }
+  const commitBy = now() + COMMIT_WITHIN_MS;
+  let isLate = false;
+  watch.leases = {
+    beforeCommit() {
+      isLate = now() > commitBy && reserved.some((_, index) => isLeased(index));
+      return isLate ? giveBack(schema, id, Number(terms?.split('\n')[1])) : undefined;
+    },
+    end(outcome, answer) {
+      watch.leases = undefined;
+      // Without this proof a savepoint may have undone the message, so the relay asks the database.
+      const survived = lines !== undefined && answer === lines.join('\n');
+      // Only the outbox knows a later message's previous_sequence, and how it has read a time.
+      const isWhole = survived && answer.includes('"is_first":true') && members.occurred_at === null;
+      const copy = isWhole ? JSON.stringify({ ...members, message_id: id }) : undefined;
+      for (const [index, destination] of reserved.entries()) {
+        const mayBeLeased = outcome !== 'rolled back' && isLeased(index);
+        relay.endReservation(destination, id, copy && lines?.[index + 1], copy, mayBeLeased, outcome === 'committed');
+      }
+      if (isLate) relay.wake();
+    },
   };
   return {
     request: [id, terms, ...reserved].join('\n'),

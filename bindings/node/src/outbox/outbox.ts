@@ -425,7 +425,7 @@ export class Outbox {
   #lease(tx: object, watch: Watch, values: Values): Promise<Row> | undefined {
     const [relay, other] = this.#relays;
     if (!(relay instanceof RunningRelay) || other || values[ID] !== null) return undefined;
-    const leases = reserveLanes(relay, watch, values[TYPE] as string, () => membersOf(values));
+    const leases = reserveLanes(relay, watch, this.#options.schema, values[TYPE] as string, () => membersOf(values));
     if (leases === undefined) return undefined;
     return statement('enqueue', tx, this.#leasingEnqueue, { values: values.with(ID, leases.request) }).then((row) => {
       if (!leases.read(row.lease as string)) watch.wakes.add(this.#wake);

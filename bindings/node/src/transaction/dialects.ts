@@ -48,9 +48,14 @@ const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true
 const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
 const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
 
-/** @internal `lease` is outbox_enqueue's answer to a request for leases, unless that was rolled back. */
+/**
+ * @internal `lease` is outbox_enqueue's answer to a request for leases, unless that was rolled back.
+ * No claim flushes the WAL before a leased message is sent, so its commit must.
+ */
 export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid,
-  pg_catalog.current_setting('trilha.lease', true) AS lease, ${STANDBY_SETTINGS}`;
+  pg_catalog.current_setting('trilha.lease', true) AS lease, ${STANDBY_SETTINGS},
+  CASE WHEN pg_catalog.current_setting('trilha.lease', true) <> '' AND pg_catalog.current_setting('synchronous_commit') = 'off'
+    THEN pg_catalog.set_config('synchronous_commit', 'local', true) END AS flushed`;
 
 /** @internal After an effect's own ROLLBACK, a COMMIT succeeds with nothing to commit. `last` is LAST_STATEMENT's row. */
 export async function refuseRolledBack(connection: Pick<Queries, 'query'>, last: Row, xid?: string): Promise<void> {

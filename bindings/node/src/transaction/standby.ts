@@ -23,10 +23,10 @@ END $$`;
 
 /** @internal One commit's wait for the standby. */
 export class StandbyWait {
+  wasCancelled = false;
   #connection: Connection | undefined;
-  #cancelled = false;
   readonly #onNotice = ({ routine }: { routine?: string }): void =>
-    void (this.#cancelled ||= routine === 'SyncRepWaitForLSN');
+    void (this.wasCancelled ||= routine === 'SyncRepWaitForLSN');
 
   /** Call it just before the commit, and stop() after it. */
   listen(connection: Connection): void {
@@ -40,7 +40,7 @@ export class StandbyWait {
 
   /** PostgreSQL reports success for a commit whose wait was cancelled, and only warns. */
   check(): void {
-    if (!this.#cancelled) return;
+    if (!this.wasCancelled) return;
     const message =
       'the primary committed, but its wait for the synchronous standby was cancelled, so a failover may lose the transaction: ' +
       'check the standby, and retry it if it is idempotent';

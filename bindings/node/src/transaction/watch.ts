@@ -17,10 +17,14 @@ export interface Watch {
   connection?: Connection;
   /** An enqueue has succeeded, so the commit waits for a standby by itself, also if a savepoint has undone it. */
   hasWritten?: boolean;
-  /** Until the first enqueue of a transaction that Trilha began without a handler's snapshot. */
+  /** Until the first enqueue of a transaction that has an open pipeline and no handler's snapshot. */
   mayLease?: boolean;
-  /** Called at the transaction's end. `answer` is the `lease` of LAST_STATEMENT, if that was sent with COMMIT. */
-  endLeases?: (outcome: 'committed' | 'unknown' | 'rolled back', answer?: string | null) => void;
+  leases?: {
+    /** The statement that must precede COMMIT, if any. */
+    beforeCommit(): string | undefined;
+    /** Only the first call counts. `answer` is the `lease` of LAST_STATEMENT, if that was sent with COMMIT. */
+    end(outcome: 'committed' | 'unknown' | 'rolled back', answer?: string | null): void;
+  };
   /** Only in an inbox's own transaction: the id of the one that has its new row. */
   inbox?: { xid?: string };
 }

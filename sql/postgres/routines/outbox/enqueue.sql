@@ -325,6 +325,7 @@ DECLARE
     wanted text;
     number smallint;
     is_plain boolean;
+    is_first boolean;
     answer text;
 BEGIN
     BEGIN
@@ -363,10 +364,10 @@ BEGIN
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
         awake = k.awake | targets
     WHERE NOT k.deferred
-    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys, k.xmax = 0,
         -- only for a row that was inserted
         CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
-    INTO aggregate, sequence, at, wakes, has_keys, highest_purged;
+    INTO aggregate, sequence, at, wakes, has_keys, is_first, highest_purged;
     IF highest_purged >= sequence THEN
         sequence := highest_purged + 1;
         UPDATE {{p}}outbox_aggregate k
@@ -401,9 +402,10 @@ BEGIN
                 VALUES (number, p_tenant, at + p_lease_ms * interval '1 ms', aggregate, p_type, p_key, sequence, 'L',
                     p_owner, nextval('{{p}}outbox_lease_token'))
                 RETURNING format('%s%s{"aggregate_id":%s,"sequence":%s,"token":%s,"place":"%s","until":%s,"server":%s,'
-                    '"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence, l.lease_token, l.ctid,
-                    extract(epoch FROM l.due_at) * 1000000, extract(epoch FROM pg_postmaster_start_time()) * 1000000,
-                    is_plain::text)
+                    '"outbox_id":%s,"is_first":%s,"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence,
+                    l.lease_token, l.ctid, extract(epoch FROM l.due_at) * 1000000,
+                    extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+                    (SELECT s.outbox_id FROM {{p}}outbox_state s), (is_first IS TRUE)::text, is_plain::text)
                 INTO answer;
                 wakes := wakes # (1::bigint << number);
             END IF;

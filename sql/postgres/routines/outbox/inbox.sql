@@ -92,14 +92,13 @@ $$;
 
 -- What this server has of a delivery that another run of it began. is_lost: the message or its lane's lease is missing.
 -- previous: the last message before it that the lane has not settled. Nothing is lost if p_outbox is another outbox.
--- A message that its producer has passed to the relay has 0 there, which may be any outbox.
 -- No locks. Index: outbox_message_message_id_key, outbox_lane_leased, outbox_message_pkey.
 CREATE OR REPLACE FUNCTION {{p}}outbox_find_delivery(p_outbox bigint, p_destination text, p_message uuid,
     OUT is_lost boolean, OUT previous uuid)
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     is_lost := false;
-    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE p_outbox IN (s.outbox_id, 0)) THEN RETURN; END IF;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_state s WHERE s.outbox_id = p_outbox) THEN RETURN; END IF;
     SELECT (
         SELECT e.message_id
         FROM {{p}}outbox_message e

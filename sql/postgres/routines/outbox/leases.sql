@@ -359,6 +359,27 @@ BEGIN
 END
 $$;
 
+-- Makes the lanes ready that outbox_save has leased for this message in the caller's transaction, and withdraws the
+-- answer in trilha.lease. Only the caller sees these lanes, so it waits for nobody.
+-- Indexes: one entry for the message, and one of outbox_lane_due for each destination.
+CREATE OR REPLACE FUNCTION {{p}}outbox_saved_give_back(p_message uuid, p_lease_ms bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m record;
+BEGIN
+    SELECT o.tenant_id, o.aggregate_id, o.created_at INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    UPDATE {{p}}outbox_lane l
+    SET state = 'R', due_at = m.created_at, lease_owner = NULL, lease_token = 0
+    WHERE l.destination = ANY (ARRAY(SELECT d.destination FROM {{p}}outbox_destination d))
+        AND l.tenant_id = m.tenant_id
+        AND l.due_at = m.created_at + p_lease_ms * interval '1 ms'
+        AND l.aggregate_id = m.aggregate_id
+        AND l.state <> 'X'
+        AND l.state <> 'R';
+    PERFORM set_config('trilha.lease', '', true);
+END
+$$;
+
 -- NULL: the message goes under its own number. Index: outbox_renumbered_pkey.
 CREATE OR REPLACE FUNCTION {{p}}outbox_sent_sequence(p_destination smallint, p_aggregate bigint, p_sequence bigint)
     RETURNS bigint

@@ -63,7 +63,6 @@ static bool read_head(const trilha_json_value *message, const trilha_saved_lane 
       .previous_sequence = number_or(message, "previous", 0),
       .sent_sequence = number_or(message, "sent_sequence", 0),
       .sent_previous = number_or(message, "sent_previous", 0),
-      .outbox_id = number_or(message, "outbox_id", 0),
       .created_at_us = lane->ret_lease->until_us - lane->lease_ms * 1000, /* the lease counts from then */
       .revision = number_or(message, "revision", 1),
       .guarded = is_true(message, "guarded"),
@@ -86,6 +85,7 @@ static bool read_lane(const trilha_json_value *report, const trilha_json_value *
   if (!read_lease(report, message, arena, lane->ret_lease) || !read_head(message, lane, arena, &lane->head))
     return false;
   trilha_uuid_format(lane->message_id, wanted);
+  lane->head.outbox_id = number_or(report, "outbox_id", 0);
   lane->is_free = is_true(report, "is_free");
   lane->is_found = lane->head.payload.data != NULL && strcmp(lane->head.message_id, wanted) == 0;
   return true;

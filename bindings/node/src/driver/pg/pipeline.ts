@@ -41,8 +41,10 @@ export const pipelines = new WeakMap<Scope, PgPipeline>();
 export class PgPipeline {
   /** The transaction that has the inbox's new row. */
   xid: string | undefined;
-  /** After the commit: the last callback that was not rolled back, the answer about leases, and the ending's column. */
-  outcome: { lastCallback: number; lease: string | null; column: string | null } | undefined;
+  /** After the commit: the last callback that was not rolled back, and the ending's column. */
+  outcome: { lastCallback: number; column: string | null } | undefined;
+  /** Called next to the COMMIT, whatever hooks the library runs around it. `before` may return a statement to send first. */
+  atCommit: { before(): string | undefined; after(lease: string | null): void } | undefined;
   /** Why the last statement or the COMMIT failed, as the driver reported it. */
   commitError: unknown;
   /** Its SQLSTATE, if the last statement failed, and so the server skipped the COMMIT. */
@@ -192,7 +194,7 @@ export class PgPipeline {
       return await sendAfter(this.#connection, this.#send, [...held, ...steps], given, prepared);
     } catch (error) {
       if (lacksAnswer(held)) this.#unanswered = { held, error: error as Error };
-      if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps[0]?.prepared)?.exists) {
+      if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps.at(-1)?.prepared)?.exists) {
         this.lostStatement = true;
         this.#scope.doom ??= error as Error; // the work may catch it
         stopPreparing(this.#scope.root as object);
@@ -205,13 +207,15 @@ export class PgPipeline {
     this.detach();
     const text = markOwn(`${LAST_STATEMENT}, pg_catalog.pg_backend_pid() AS pid, ${own}`);
     const last: Step = { text, values, prepared: this.#prepared(text) };
+    const before = this.atCommit?.before();
     try {
-      const result = await this.#run([last], given);
-      const [mark, xid, lease, , pid, column] = last.row as Values;
+      const result = await this.#run(before ? [{ text: markOwn(before) }, last] : [last], given);
+      const [mark, xid, lease, , , pid, column] = last.row as Values;
       noteBackend(this.#connection, pid);
       const query = async (...call: unknown[]): Promise<Row[]> => ((await this.#send(...call)) as { rows: Row[] }).rows;
       await refuseRolledBack({ query }, { xid }, this.xid);
-      this.outcome = { lastCallback: Number(mark), lease, column };
+      this.outcome = { lastCallback: Number(mark), column };
+      this.atCommit?.after(lease);
       return result;
     } catch (error) {
       this.commitError = error;
