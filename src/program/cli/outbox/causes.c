@@ -31,7 +31,9 @@ static trilha_status put_group(void *user, const trilha_outbox_blocked_group *gr
   }
   TRILHA_BUFFER_SCOPED note = {0};
   trilha_cause_describe(&note, group->cause);
-  const trilha_text cells[] = {group->state, group->destination, group->code, group->cause->id, reason};
+  if (group->wait_reason != TRILHA_WAIT_DEAD && reason.size > 0)
+    trilha_buffer_add_format(&note, "%s--wait-reason %s", note.size > 0 ? "; " : "", reason.data);
+  const trilha_text cells[] = {group->state, group->destination, group->code, group->cause->id};
   for (size_t i = 0; i < sizeof cells / sizeof cells[0]; i++) trilha_cli_table_add(&rows->table, cells[i]);
   trilha_cli_table_add_number(&rows->table, group->lanes);
   trilha_cli_table_add(&rows->table, trilha_buffer_text(&note));
@@ -39,11 +41,11 @@ static trilha_status put_group(void *user, const trilha_outbox_blocked_group *gr
 }
 
 static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  enum { STATUS, DESTINATION, CODE, CAUSE, REASON, COUNT, NOTE, COLUMNS };
-  static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "CODE", "CAUSE", "WAIT_REASON", "COUNT", ""};
+  enum { STATUS, DESTINATION, CODE, CAUSE, COUNT, NOTE, COLUMNS };
+  static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "CODE", "CAUSE", "COUNT", ""};
   group_rows rows = {.cli = cli, .args = args};
   trilha_cli_table_init(&rows.table, headings, COLUMNS);
-  rows.table.firm[CODE] = rows.table.firm[CAUSE] = rows.table.firm[REASON] = rows.table.right[COUNT] = true;
+  rows.table.firm[CODE] = rows.table.firm[CAUSE] = rows.table.right[COUNT] = true;
   trilha_status status = trilha_cause_check_id(trilha_cli_text(args, "cause"), error);
   const trilha_outbox_blocked_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"), .by_cause = true};
   if (status == TRILHA_OK) status = trilha_outbox_blocked(outbox, &filter, put_group, &rows, error);
