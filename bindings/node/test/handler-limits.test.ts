@@ -25,7 +25,9 @@ test('a rate limit holds over two replicas and a rename, delays no other name, a
   const methods: Method[] = [BILLING, ['Mail', 'placed', 'mail', { rateLimit }]];
   const replicas = [await start(methods), await start(methods)];
   const count = (place: string): number => calls.filter((call) => call.startsWith(place)).length;
-  const waiting = async (): Promise<number> => (await query('SELECT state FROM {p}outbox_lane')).length;
+  // A lane that was drained while another handler had locked its aggregate stays until its next claim.
+  const withMessages = 'JOIN {p}outbox_message USING (aggregate_id) WHERE aggregate_sequence >= head_sequence';
+  const waiting = async (): Promise<number> => (await query(`SELECT state FROM {p}outbox_lane ${withMessages}`)).length;
   for (const id of range(6)) await replicas[0].enqueue('placed', String(id));
   await until(async () => count('Billing') === 6 && (await waiting()) === 4);
   assert.equal(count('Mail'), 2);
