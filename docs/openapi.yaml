@@ -1109,7 +1109,6 @@ paths:
         '409': {$ref: '#/components/responses/Conflicting'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
-        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/dismiss:

@@ -12,7 +12,14 @@ except ImportError:
 def document():
     if yaml is None:
         tap.skip("PyYAML is not installed")
-    return yaml.safe_load((program.ROOT / "docs/openapi.yaml").read_text(encoding="utf-8"))
+
+    class UniqueKeys(yaml.SafeLoader):
+        def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict:
+            keys = [key.value for key, _ in node.value]
+            assert len(set(keys)) == len(keys), f"a duplicate key {node.start_mark}"
+            return super().construct_mapping(node, deep)
+
+    return yaml.load((program.ROOT / "docs/openapi.yaml").read_text(encoding="utf-8"), UniqueKeys)
 
 
 def resolved(api, node):
