@@ -196,9 +196,25 @@ SELECT core.request_take($1::text, $2::text, $3::int8);
 SELECT core.request_settle($1::text, $2::text, $3::int8, $4::int8, $5::int8);
 
 -- name: request_read
--- No locks. Index: reprocess_request_request_idx. Rows, rows done, and what they did so far.
-SELECT count(*), count(*) FILTER (WHERE r.status = 'done'), coalesce(sum(r.reprocessados), 0)::int8, coalesce(sum(r.failed), 0)::int8
-FROM core.reprocess_request r WHERE r.request = $1::int8;
+-- Rows, rows done, and what they did so far. A holder stores one sum for all requests that it took together, so chosen
+-- dead letters are counted by their own state. One whose event was unreadable has failed without an attempt.
+-- No locks. Index: reprocess_request_request_idx, and the primary keys.
+WITH r AS MATERIALIZED (
+    SELECT count(*) AS asked, count(*) FILTER (WHERE q.status = 'done') AS done,
+        coalesce(sum(q.reprocessados), 0)::int8 AS succeeded, coalesce(sum(q.failed), 0)::int8 AS failed,
+        min(q.created_at) AS since, min(q.dead_letter_ids::text)::jsonb AS ids
+    FROM core.reprocess_request q
+    WHERE q.request = $1::int8
+)
+SELECT r.asked, r.done, CASE WHEN r.ids IS NULL THEN r.succeeded ELSE c.succeeded END,
+    CASE WHEN r.ids IS NULL THEN r.failed ELSE c.failed END
+FROM r, LATERAL (
+    SELECT count(*) FILTER (WHERE d.status = 'resolved'
+            AND (SELECT true FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id) IS NULL),
+        count(*) FILTER (WHERE d.status IN ('pendente', 'failed_permanent')
+            AND (d.ultima_tentativa >= r.since OR (r.done = r.asked AND r.failed > 0)))
+    FROM core.dead_letter_queue d
+    WHERE d.id = ANY (ARRAY(SELECT jsonb_array_elements_text(r.ids)::int8))) c (succeeded, failed);
 
 -- name: request_withdraw
 -- Locks the request's rows. Index: reprocess_request_request_idx.

@@ -325,9 +325,21 @@ UPDATE core_reprocess_request SET status = 'done', reprocessados = coalesce(repr
 WHERE colonia = ?1 AND grupo = ?2 AND status IN ('open', 'taken') AND status = 'taken' AND token = ?3;
 
 -- name: request_read
--- Index: core_reprocess_request_request_idx. Rows, rows done, and what they did so far.
-SELECT count(*), coalesce(sum(status = 'done'), 0), coalesce(sum(reprocessados), 0), coalesce(sum(failed), 0)
-FROM core_reprocess_request WHERE request = ?1;
+-- As PostgreSQL's. Index: core_reprocess_request_request_idx, and the primary keys.
+WITH r AS MATERIALIZED (
+    SELECT count(*) AS asked, coalesce(sum(status = 'done'), 0) AS done, coalesce(sum(reprocessados), 0) AS succeeded,
+        coalesce(sum(failed), 0) AS failed, min(created_at) AS since, min(dead_letter_ids) AS ids
+    FROM core_reprocess_request
+    WHERE request = ?1
+)
+SELECT r.asked, r.done,
+    iif(r.ids IS NULL, r.succeeded, count(*) FILTER (WHERE d.status = 'resolved' AND x.dead_letter_id IS NULL)),
+    iif(r.ids IS NULL, r.failed, count(*) FILTER (WHERE d.status IN ('pendente', 'failed_permanent')
+        AND (d.ultima_tentativa >= r.since OR (r.done = r.asked AND r.failed > 0))))
+FROM r
+LEFT JOIN json_each(r.ids) j
+LEFT JOIN core_dead_letter_queue d ON d.id = j.value
+LEFT JOIN core_dead_letter_dismissal x ON x.dead_letter_id = d.id;
 
 -- name: request_withdraw
 -- Needs the write transaction. Index: core_reprocess_request_request_idx.

@@ -1,5 +1,6 @@
 # browse: a bulk retry or dismissal takes what was shown, and reports what happened.
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 from support import tap
 from support.browse import Checked, sql
@@ -39,6 +40,38 @@ def test_an_unfinished_retry_has_the_counts_so_far_and_can_be_awaited() -> None:
             assert counts(server.ask(RETRY, again)) == (3, 1, None) and len(server.lines("handled")) == 3
         assert [row["tentativas"] for row in server.rows("/api/v1/dead-letters")] == [2] * 4
         assert len(server.rows("/api/v1/audit-logs/search?action=trilha.dead-letter-queue.reprocessed")) == 1
+
+
+def test_retries_that_a_consumer_takes_together_each_get_their_own_counts() -> None:
+    handler = "case $(cat) in *P-1*) touch began; until test -e go; do sleep 0.05; done;; *P-3*) exit 65;; esac"
+    with Checked(api=", reprocess_wait_ms: 1000") as server:
+        fail(server, 3)
+        sql(server, "UPDATE core.dead_letter_queue SET status = 'failed_permanent'")
+        with server.running(*CONSUME, "--shell", handler), ThreadPoolExecutor() as pool:
+            await_handler(server)
+            server.ask("/api/v1/dead-letters/1/retry", {"reason": "ticket 7"})
+            server.until((server.store.path / "began").exists)
+            good, bad = (pool.submit(server.store.run, "retry", "--colony", "D-4", number, "--reason", "ticket 7") for number in "23")
+            server.until(lambda: len(server.rows("/api/v1/dead-letters?status=pendente")) == 2)
+            (server.store.path / "go").touch()
+            assert good.result().status == 0 and "1 resolved, 0 failed again" in good.result().out, good.result()
+            assert bad.result().status == 1 and "0 resolved, 1 failed again" in bad.result().out, bad.result()
+
+
+def test_a_retry_keeps_its_failures_when_another_process_takes_over() -> None:
+    handler = "echo >>tried; case $(cat) in *P-3*) until test -e go; do sleep 0.05; done;; esac; exit 65"
+    with Checked(api=", reprocess_wait_ms: 1000") as server:
+        fail(server, 5)
+        sql(server, "UPDATE core.dead_letter_queue SET status = 'failed_permanent', tentativas = 50")
+        with server.running(*CONSUME, "--shell", handler):
+            await_handler(server)
+            again = {**ACT, "request": server.ask(RETRY, ACT)["request"]}
+            server.until(lambda: len(server.lines("tried")) == 3)
+            server.succeed("consumers", "pause", "--colony", "D-4", "--reason", "deployment")
+            (server.store.path / "go").touch()
+        server.succeed("consumers", "resume", "--colony", "D-4", "--reason", "deployed")
+        with server.running(*CONSUME, "--shell", handler):
+            server.until(lambda: counts(server.ask(RETRY, again)) == (0, 5, None))
 
 
 def test_the_wait_for_a_retry_ends_with_a_pause() -> None:
