@@ -138,18 +138,26 @@ export function jsonBlock(text) {
   return h('pre', { tabIndex: 0 }, parts, shown.slice(at));
 }
 
+/** @param {string} text */
+function isJson(text) {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** An apostrophe keeps a spreadsheet from running a cell as a formula, and from rounding a long integer. Some spreadsheets
- * also begin a cell after a semicolon or a line break, which matters only if the row can call something.
+ * also begin a cell after a semicolon or a line break. In JSON, an escape of the semicolon keeps the value.
  * @param {(string | number | null | undefined)[]} values */
 function csvRow(values) {
-  const texts = values.map((value) => String(value ?? '')),
-    inner = /[;\t\r\n](?=[\s"]*[=+\-@＝＋－＠])/g,
-    canCall = /[(|（]/.test(texts.join());
-  const cells = texts.map((text) => {
-    // In JSON, an escape keeps the value.
-    const safe = canCall
-      ? text.replace(inner, (mark) => (mark === ';' && /^[{[]"/.test(text) ? '\\u003b' : `${mark}'`))
-      : text;
+  const cells = values.map((value) => {
+    const text = String(value ?? ''),
+      json = isJson(text);
+    const safe = text.replace(/[;\t\r\n](?=[\s"]*[=+\-@＝＋－＠])/g, (mark) =>
+      json ? (mark === ';' ? '\\u003b' : ' ') : `${mark}'`,
+    );
     return `"${/^[\t\r]|^[\s"]*[=+\-@＝＋－＠]|^\d{16,}$/.test(text) ? "'" : ''}${safe.replaceAll('"', '""')}"`;
   });
   return `${cells.join(',')}\r\n`;

@@ -147,15 +147,15 @@ const cases = {
   },
 
   async an_export_has_the_tenant_and_keeps_payloads_without_starting_a_formula() {
-    const notes = ['a;-b', 'a;=SUM(1)'];
+    const notes = ['a;-b', 'a;=SUM(1)', 'x;=A1&B1;y', "x;='file:///tmp/other.csv'#$Sheet1.A1;y"];
     for (const note of notes) site.publish(JSON.stringify({ note }), '--tenant', 'csv');
     await reload('events?tenant=csv');
     const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Export CSV').click()]);
     const text = readFileSync(await download.path(), 'utf8');
     const [titles, ...lines] = text.trim().split('\r\n').map((line) => line.slice(1, -1).split('","').map((cell) => cell.replaceAll('""', '"')));
     const column = (title) => lines.map((line) => line[titles.indexOf(title)]).toReversed();
-    assert.deepEqual([column('Tenant'), column('Payload').map((cell) => JSON.parse(cell).note)], [['csv', 'csv'], notes]);
-    assert.ok(text.includes('a;-b') && !text.includes(';='), text);
+    assert.deepEqual([column('Tenant'), column('Payload').map((cell) => JSON.parse(cell).note)], [notes.map(() => 'csv'), notes]);
+    assert.ok(!/;[=-]/.test(text), text);
   },
 
   async the_trail_of_an_outbox_is_filtered_by_action_user_and_time() {
