@@ -108,7 +108,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: tipo, in: query, schema: {type: string}}
-        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese'}
+        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, resolved_only, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese; resolved is both dismissed and resolved_only'}
         - {name: event_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}}
@@ -1043,7 +1043,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: error, in: query, schema: {type: string}, description: 'the error of a group'}
-        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese'}
+        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, resolved_only, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese; resolved is both dismissed and resolved_only'}
         - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}

@@ -185,7 +185,11 @@ export function deadLetters() {
     card(
       t('Newest first', 'Mais recentes primeiro'),
       deadLetterList(
-        useSearch(`${V1}/dead-letters/search`, { ...pick('colonia', 'cause', 'error', 'apos'), status }, 5000),
+        useSearch(
+          `${V1}/dead-letters/search`,
+          { ...pick('colonia', 'cause', 'error', 'apos'), status: status === 'resolved' ? 'resolved_only' : status },
+          5000,
+        ),
       ),
     ),
   ];

@@ -76,9 +76,9 @@ SELECT d.id, d.event_id, d.sequence_number, e.tipo, d.colonia, d.handler_nome, d
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core.dead_letter_queue d CROSS JOIN LATERAL (SELECT p.tipo FROM core.event_position_of(d.event_id) p LIMIT 1) e
 WHERE d.id > $1::int8 AND ($3::int8 = 0 OR d.id = $3) AND ($4::text IS NULL OR d.colonia = $4) AND ($5::text IS NULL OR e.tipo = $5)
-    AND ($6::text IS NULL OR ($6 = 'unresolved' AND d.status <> 'resolved')
-        OR (d.status = $6 AND NOT EXISTS (SELECT FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id))
-        OR ($6 = 'dismissed' AND EXISTS (SELECT FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+    AND ($6::text IS NULL OR d.status = $6 OR ($6 = 'unresolved' AND d.status <> 'resolved')
+        OR ($6 IN ('dismissed', 'resolved_only') AND d.status = 'resolved'
+            AND ($6 = 'dismissed') = EXISTS (SELECT FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
     AND ($7::uuid IS NULL OR d.event_id = $7)
 ORDER BY d.id LIMIT $2::int8;
 

@@ -259,8 +259,9 @@ WHERE d.id > $1::int8
         OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
-        OR $6::text = coalesce(
-            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
+        OR d.status || '' = $6::text
+        OR (d.status || '' = 'resolved' AND $6::text = coalesce(
+            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), 'resolved_only')))
     AND ($8::text IS NULL
         OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id DESC
@@ -284,8 +285,9 @@ WHERE e.correlacao_id = $7::uuid
         OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
-        OR $6::text = coalesce(
-            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
+        OR d.status || '' = $6::text
+        OR (d.status || '' = 'resolved' AND $6::text = coalesce(
+            (SELECT 'dismissed' FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id), 'resolved_only')))
     AND ($8::text IS NULL
         OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id + 0 DESC

@@ -119,8 +119,9 @@ SELECT d.id, d.event_id, d.sequence_number, (SELECT tipo FROM core_event_positio
        d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core_dead_letter_queue d
 WHERE d.id > ?1 AND (?2 = 0 OR d.id = ?2) AND (?3 IS NULL OR d.colonia = ?3) AND (?4 IS NULL OR (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) = ?4)
-  AND (?5 IS NULL OR (?5 = 'unresolved' AND d.status <> 'resolved')
-    OR ?5 = coalesce((SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
+  AND (?5 IS NULL OR d.status = ?5 OR (?5 = 'unresolved' AND d.status <> 'resolved')
+    OR (d.status = 'resolved'
+      AND ?5 = coalesce((SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), 'resolved_only')))
   AND (?6 IS NULL OR d.event_id = ?6)
 ORDER BY d.id LIMIT ?7;
 

@@ -217,8 +217,9 @@ WHERE d.id > ?1
         OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
-        OR ?6 = coalesce(
-            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
+        OR +d.status = ?6
+        OR (+d.status = 'resolved' AND ?6 = coalesce(
+            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), 'resolved_only')))
     AND (?8 IS NULL
         OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY d.id DESC
@@ -239,8 +240,9 @@ WHERE e.correlacao_id = ?7
         OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
-        OR ?6 = coalesce(
-            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), d.status))
+        OR +d.status = ?6
+        OR (+d.status = 'resolved' AND ?6 = coalesce(
+            (SELECT 'dismissed' FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id), 'resolved_only')))
     AND (?8 IS NULL
         OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY +d.id DESC

@@ -219,8 +219,8 @@ static trilha_status visit_dead_letter(void *user, const trilha_sql_letters_page
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *err) {
-  static const char *const known[] = {"unresolved", "pendente",         "retrying",
-                                      "resolved",   "failed_permanent", "dismissed"};
+  static const char *const known[] = {"unresolved",       "pendente",  "retrying",     "resolved",
+                                      "failed_permanent", "dismissed", "resolved_only"};
   for (size_t i = 0; i < COUNT(known); i++)
     if (status.data == NULL || trilha_text_is(status, known[i])) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID",

@@ -293,8 +293,8 @@ static trilha_status gather_letter(void *user, const trilha_dead_letter_row *row
 
 static trilha_status compile_filter(const trilha_dead_letters_filter *f, trilha_dead_letter_filter *out,
                                     trilha_error *err) {
-  static const char *const states[] = {"pendente",         "retrying",  "resolved",
-                                       "failed_permanent", "dismissed", "unresolved"};
+  static const char *const states[] = {"pendente",  "retrying",   "resolved",     "failed_permanent",
+                                       "dismissed", "unresolved", "resolved_only"};
   *out = (trilha_dead_letter_filter){.colonia = f->colonia, .tipo = f->tipo, .status = f->status, .id = f->id};
   bool known = f->status.data == NULL;
   for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) known |= trilha_text_is(f->status, states[i]);

@@ -232,7 +232,7 @@ def test_a_dump_has_one_finding_and_its_dead_letters_wait_until_a_detach_dismiss
         for selection in (("--colony", "mail", "--yes"), ("1",)):
             assert "COPY_HELD" in copy.run("retry", *selection, "--reason", "test", status=1).err
         detach(copy, "--force")
-        assert [len(parsed(copy.run("dlq", "list", "--status", status, "--json").out)) for status in ("dismissed", "resolved")] == [1, 0]
+        assert [len(parsed(copy.run("dlq", "list", "--status", status, "--json").out)) for status in ("dismissed", "resolved_only")] == [1, 0]
 
 
 @tap.only_if(KIND == "sqlite")

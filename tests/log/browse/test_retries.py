@@ -124,8 +124,12 @@ def test_each_finding_selects_its_own_dead_letters() -> None:
                                                             "--error", finding["cause"], "--reason", "ticket 7", "--yes")
         assert [row["id"] for row in server.rows("/api/v1/dead-letters?status=unresolved")] == ["6"]
         assert server.store.run("retry", "--colony", "D-4", "--status", "resolved").status == 2
+        sql(server, "UPDATE core.dead_letter_queue SET status = 'resolved' WHERE id = 6")
         for path in ("/api/v1/dead-letters", "/api/v1/dead-letters/search"):
-            assert (len(server.rows(path + "?status=dismissed")), server.rows(path + "?status=resolved")) == (5, [])
+            assert [len(server.rows(f"{path}?status={status}")) for status in ("dismissed", "resolved", "resolved_only")] == [5, 6, 1]
+        assert len(server.succeed("dlq", "list", "--status", "resolved", "--json").splitlines()) == 6
+        table = server.succeed("dlq", "list", "--status", "resolved")
+        assert "resolved" in table and "dismissed" not in table, table
 
 
 if __name__ == "__main__":

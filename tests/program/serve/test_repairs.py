@@ -161,7 +161,7 @@ def test_dismissed_dead_letters_are_closed_until_one_is_retried():
         assert post(server, "/api/v1/dead-letters/2/retry")["reason"] == "no live listener" and "2" in letters(server, "dismissed")
         ok(server, "dlq", "retry", "2", "--reason", "it was real too")
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
-        assert letters(server, "dismissed") == ["3", "4"] and letters(server, "resolved") == ["1", "2"]
+        assert letters(server, "dismissed") == ["3", "4"] and letters(server, "resolved") == ["1", "2", "3", "4"]
         assert server.store.run("dlq", "retry", "1", "--reason", "it succeeded").status == 1
 
 

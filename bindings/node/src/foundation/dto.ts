@@ -189,8 +189,8 @@ export interface DeadLetterFilter {
   colonia?: string;
   /** Only those of events of this type. */
   tipo?: string;
-  /** Only those with this status. */
-  status?: DLQStatus;
+  /** Only those with this status. 'resolved' is both 'dismissed' and 'resolved_only'; 'unresolved' is all others. */
+  status?: DLQStatus | 'dismissed' | 'resolved_only' | 'unresolved';
   /** Only those of this event. */
   event_id?: string;
   /** For the next page: the `id` of the last row. */

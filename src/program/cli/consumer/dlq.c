@@ -114,6 +114,8 @@ static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args)
                                        .event_id = trilha_cli_text(args, "event-id"),
                                        .after_id = trilha_cli_number(args, "after", 0),
                                        .limite = trilha_cli_number(args, "limit", 0)};
+  /* The table shows dismissed as a state of its own. In JSON, such a dead letter is resolved. */
+  if (!cli->json && trilha_text_is(filter.status, "resolved")) filter.status = TRILHA_TEXT("resolved_only");
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_status listed = trilha_cli_has(args, "newest-first")
