@@ -305,6 +305,27 @@ static void R17_a_request_from_another_process_runs_where_the_colony_subscribes(
   trilha_close(other);
 }
 
+static void a_reprocess_in_the_colonys_process_reports_a_dropped_type(void **state) {
+  trilha *handle = begin(state);
+  trilha_fixture *f = *state;
+  witness w;
+  witness_init(&w);
+  w.fail_first = 2;
+  trilha *earlier = trilha_fixture_open(f, f->keyring);
+  subscribe(earlier, "teste.b", "D-4", "dropped", see, &w);
+  publish_number(earlier, "teste.b", 1);
+  trilha_close(earlier);
+  subscribe(handle, "teste.a", "D-4", "kept", see, &w);
+  publish_number(handle, "teste.a", 2);
+  for (int expected = 1; expected >= 0; expected--) {
+    trilha_reprocessed r;
+    assert_int_equal(trilha_reprocess(handle, TRILHA_TEXT("D-4"), TRILHA_TEXT("tests"), 0, &r, NULL), TRILHA_OK);
+    assert_int_equal(r.reprocessados, expected);
+    assert_string_equal(r.reason, "no handler for the type");
+  }
+  assert_int_equal(count_letters(handle, "pendente"), 1);
+}
+
 static trilha_status answer_with_another(void *user, const trilha_event *event, trilha_delivery *delivery) {
   witness *w = user;
   w->calls++;
@@ -607,6 +628,7 @@ int main(void) {
       ON_A_FRESH_STORE(R11_two_handlers_of_one_colony_share_a_dead_letter_until_both_succeed),
       ON_A_FRESH_STORE(R17_a_process_without_a_listener_changes_no_row_and_says_why),
       ON_A_FRESH_STORE(R17_a_request_from_another_process_runs_where_the_colony_subscribes),
+      ON_A_FRESH_STORE(a_reprocess_in_the_colonys_process_reports_a_dropped_type),
       ON_A_FRESH_STORE(E19_G5_a_publish_inside_a_handler_is_stored_at_once_and_delivered_after_it),
       ON_A_FRESH_STORE(G5_a_handler_may_unsubscribe_itself_and_subscribe_others),
       ON_A_FRESH_STORE(G5_a_handler_that_answers_itself_is_stopped_by_a_limit),

@@ -128,12 +128,17 @@ trilha_status trilha_reprocess_for(trilha *handle, trilha_text colonia, trilha_t
   trilha_reprocessor r = reprocessor(handle);
   const trilha_audit_entry entry = trilha_reprocess_entry(colonia, user, pairs, pair_count);
   *ret_reprocessed = (trilha_reprocessed){0};
-  status = trilha_reprocess_obstacle(&r, colonia, &ret_reprocessed->reason, error);
+  const char *why_left;
+  status = trilha_reprocess_obstacle(&r, colonia, &ret_reprocessed->reason, &why_left, error);
   if (status != TRILHA_OK) return status;
   if (ret_reprocessed->reason != NULL) return trilha_reprocess_refuse(handle, entry, ret_reprocessed->reason, error);
   status = trilha_audit_row_build(&entry, &arena, &audit, error);
   if (status != TRILHA_OK) return status;
-  return trilha_reprocess_colony(&r, colonia, user, &audit, wait_ms, ret_reprocessed, error);
+  status = trilha_reprocess_colony(&r, colonia, user, &audit, wait_ms, ret_reprocessed, error);
+  const char *reason = ret_reprocessed->reason;
+  if (why_left != NULL && (reason == NULL || strcmp(reason, "nothing pending") == 0))
+    ret_reprocessed->reason = why_left;
+  return status;
 }
 
 trilha_status trilha_reprocess_with(trilha *handle, trilha_text colonia, const int64_t *ids, size_t id_count,

@@ -144,8 +144,7 @@ static trilha_status retry_selection(trilha *handle, trilha_retry_run *run, sele
                                                .reason = chosen->selected == 0 ? "nothing pending" : NULL,
                                                .more = chosen->more,
                                                .last_id = chosen->last_id};
-  run->unhandled =
-      chosen->types.size == 0 ? 0 : chosen->selected - (int64_t)(chosen->ids.size / sizeof chosen->last_id);
+  run->unhandled = trilha_chosen_unhandled(chosen);
   return run->options.dry_run || chosen->selected == 0 ? TRILHA_OK : request_retry(handle, run, s, error);
 }
 

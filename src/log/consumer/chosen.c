@@ -31,14 +31,18 @@ trilha_status trilha_chosen_select(trilha_store *store, const trilha_chosen_filt
   return visit_selected(store, filter, false, keep_id, ids, err);
 }
 
+void trilha_chosen_add_type(trilha_chosen *c, trilha_text tipo) {
+  trilha_buffer_add_text(&c->types, tipo);
+  trilha_buffer_add_char(&c->types, '\0');
+}
+
 /* A pause does not bind plain subscriptions. */
 static trilha_status note_listener(void *user, const trilha_handler_guarantee *handler) {
   trilha_chosen *c = user;
   if (!handler->running || !trilha_text_equal(handler->colonia, c->filter.colonia) ||
       (c->paused && !trilha_text_is(handler->handler, "subscription")))
     return TRILHA_OK;
-  trilha_buffer_add_text(&c->types, handler->tipo);
-  trilha_buffer_add_char(&c->types, '\0');
+  trilha_chosen_add_type(c, handler->tipo);
   return c->types.failed;
 }
 
@@ -76,6 +80,10 @@ trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, 
   trilha_chosen_filter filter = chosen->filter;
   filter.limit++;
   return visit_selected(store, &filter, true, add_row, chosen, err);
+}
+
+int64_t trilha_chosen_unhandled(const trilha_chosen *c) {
+  return c->types.size == 0 ? 0 : c->selected - (int64_t)(c->ids.size / sizeof c->last_id);
 }
 
 const char *trilha_chosen_obstacle(const trilha_chosen *c) {

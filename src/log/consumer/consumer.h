@@ -68,9 +68,10 @@ typedef struct trilha_reprocessor {
   trilha_deadletter *deadletter;
   const trilha_diagnostics *diagnostics;
 } trilha_reprocessor;
-/* As trilha_chosen_obstacle(), but NULL if this process listens for the colony itself. */
+/* As trilha_chosen_obstacle(), but NULL if this process listens for the colony itself. *ret_why_left: why a run would
+ * leave some pending dead letters alone, or NULL. */
 trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text colonia, const char **ret_obstacle,
-                                        trilha_error *err) TRILHA_MUST_USE;
+                                        const char **ret_why_left, trilha_error *err) TRILHA_MUST_USE;
 /* The audit row is written in the transaction that takes the first rows, or that stores the request. */
 trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text colonia, trilha_text user,
                                       const trilha_audit_row *audit, unsigned wait_ms,

@@ -73,10 +73,13 @@ typedef struct trilha_chosen {
 /* Reads the processes of chosen->filter.colonia. Call trilha_chosen_done() even if it fails. */
 trilha_status trilha_chosen_begin(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
 void trilha_chosen_done(trilha_chosen *chosen);
+void trilha_chosen_add_type(trilha_chosen *chosen, trilha_text tipo);
 trilha_status trilha_chosen_add(trilha_chosen *chosen, int64_t id, trilha_text tipo, int64_t sequence_number,
                                 trilha_error *err) TRILHA_MUST_USE;
 /* Adds those that chosen->filter selects. */
 trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
+/* How many of them have a type that no process handles; 0 if no process runs. */
+int64_t trilha_chosen_unhandled(const trilha_chosen *chosen);
 /* Why no process would run any of them now, as a trilha_reprocessed.reason. NULL: one would. */
 const char *trilha_chosen_obstacle(const trilha_chosen *chosen);
 /* CONFLICT (COPY_HELD) if the database looks like a copy that has inherited one of them. */

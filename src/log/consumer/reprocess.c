@@ -404,17 +404,17 @@ trilha_status trilha_reprocess_wait(const trilha_reprocessor *r, int64_t request
 }
 
 trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text colonia, const char **ret_obstacle,
-                                        trilha_error *err) {
+                                        const char **ret_why_left, trilha_error *err) {
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_text *types = NULL;
   size_t type_count = 0;
-  *ret_obstacle = NULL;
-  trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
-  if (status != TRILHA_OK || type_count != 0) return status;
   trilha_chosen pending = {.filter = {.colonia = colonia, .status = TRILHA_TEXT("pendente"), .limit = INT64_MAX - 1}};
-  status = trilha_chosen_begin(r->store, &pending, err);
+  trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
+  for (size_t i = 0; status == TRILHA_OK && i < type_count; i++) trilha_chosen_add_type(&pending, types[i]);
+  if (status == TRILHA_OK) status = trilha_chosen_begin(r->store, &pending, err);
   if (status == TRILHA_OK) status = trilha_chosen_add_all(r->store, &pending, err);
-  if (status == TRILHA_OK) *ret_obstacle = trilha_chosen_obstacle(&pending);
+  *ret_obstacle = type_count == 0 ? trilha_chosen_obstacle(&pending) : NULL;
+  *ret_why_left = trilha_chosen_unhandled(&pending) == 0 ? NULL : pending.paused ? "colony paused" : "no handler for the type";
   trilha_chosen_done(&pending);
   return status;
 }

@@ -99,6 +99,7 @@ def test_dead_letters_of_a_dropped_type_are_left_alone_with_the_reason() -> None
         with server.running(*CONSUME, "--shell", "cat >>handled"):
             await_handler(server)
             assert server.ask(RETRY, {**ACT, "dry_run": True})["unhandled"] == 12
+            assert "would be retried: 2\n" in server.succeed("retry", "--colony", "D-4")
             outcome = server.store.run("retry", "--colony", "D-4", "--all", "--reason", "ticket 7", "--yes")
             assert "14 selected, 2 resolved, 0 failed again" in outcome.out and "handles their type: 12" in outcome.err and outcome.status == 1, outcome
             answer = server.ask(RETRY, ACT)
@@ -106,9 +107,12 @@ def test_dead_letters_of_a_dropped_type_are_left_alone_with_the_reason() -> None
             assert server.ask("/api/v1/dead-letters/1/retry", {"reason": "ticket 7"})["reason"] == "no handler for the type"
             outcome = server.store.run("dlq", "reprocess", "--colony", "D-4")
             assert outcome.status == 1 and "no running consumer handles the type" in outcome.out, outcome
+            sql(server, "UPDATE core.dead_letter_queue SET status = 'pendente' WHERE status = 'resolved'")
+            outcome = server.store.run("dlq", "reprocess", "--colony", "D-4")
+            assert outcome.status == 1 and "2 reprocessed: no running consumer handles the type" in outcome.out, outcome
         assert server.ask("/api/v1/dead-letters/1")["status"] == "failed_permanent"
         done = server.rows("/api/v1/audit-logs/search?action=trilha.dead-letter-queue.reprocessed")
-        assert [row["metadata"]["selected"] for row in done] == ["2"]
+        assert [row["metadata"].get("selected") for row in done] == [None, "2"]
 
 
 def test_each_finding_selects_its_own_dead_letters() -> None:

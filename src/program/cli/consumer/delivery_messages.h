@@ -85,9 +85,10 @@
 #define SAY_WHY_PAUSED                                                     \
   "the colony is paused: resume it, or give the handler here with --exec", \
       "a colônia está pausada: retome-a ou dê o handler aqui com --exec"
-#define SAY_WHY_NO_HANDLER                                                                               \
-  "no running consumer handles the type: start one, give the handler here with --exec, or dismiss them", \
-      "nenhum consumidor em execução trata o tipo: inicie um, dê o handler aqui com --exec ou dispense-as"
+#define SAY_WHY_NO_HANDLER                                                                                             \
+  "no running consumer handles the type of those left: start one, give the handler here with --exec, or dismiss them", \
+      "nenhum consumidor em execução trata o tipo das restantes: inicie um, dê o handler aqui com --exec ou "       \
+      "dispense-as"
 #define SAY_WHY_NOTHING "nothing is pending", "nada está pendente"
 #define SAY_WHY_IN_TIME                                               \
   "not finished in time; the consumer completes what it has started", \

@@ -140,12 +140,13 @@ static int tell(const reprocess *r) {
   bool nothing = done->reason != NULL && strcmp(done->reason, "nothing pending") == 0;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_reprocessed, done);
-  } else if (done->reason != NULL) {
+  } else if (done->reason != NULL && done->failed == 0) {
     trilha_cli_tell(cli, SAY_REPROCESSED_WHY, (long long)done->reprocessados,
                     trilha_cli_choose(cli, why(done->reason)));
     trilha_cli_puts(&cli->out, "\n");
   } else {
     trilha_cli_tell(cli, SAY_REPROCESSED, (long long)done->reprocessados, (long long)done->failed);
+    if (done->reason != NULL) trilha_cli_putf(&cli->out, ": %s", trilha_cli_choose(cli, why(done->reason)));
     trilha_cli_puts(&cli->out, "\n");
   }
   return done->failed == 0 && (done->reason == NULL || nothing) ? TRILHA_EXIT_OK : TRILHA_EXIT_FAILED;

@@ -71,7 +71,7 @@ static void print_dead_letters(trilha_cli_operation *o) {
   const long long selected = trilha_cli_result(o, "selected");
   if (o->call.in.dry_run)
     trilha_cli_tell(cli, "dead letters that would be retried: %lld\n", "dead letters que seriam repetidas: %lld\n",
-                    selected);
+                    selected - trilha_cli_result(o, "unhandled"));
   else
     trilha_cli_tell(cli, "dead letters: %lld selected, %lld resolved, %lld failed again\n",
                     "dead letters: %lld selecionadas, %lld resolvidas, %lld falharam de novo\n", selected,
@@ -86,9 +86,9 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
   const trilha_json_value *reason = trilha_json_member(o->result, "reason");
   const long long selected = trilha_cli_result(o, "selected"), succeeded = trilha_cli_result(o, "succeeded"),
                   failed = trilha_cli_result(o, "failed");
-  if (o->call.in.dry_run && !cli->dry_run && selected > 0)
-    trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
   const long long unhandled = trilha_cli_result(o, "unhandled");
+  if (o->call.in.dry_run && !cli->dry_run && selected > unhandled)
+    trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
   if (unhandled > 0)
     trilha_cli_say(cli,
                    "left alone, because no running consumer of %s handles their type: %lld. Start one that does, or "
