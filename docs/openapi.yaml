@@ -3146,7 +3146,7 @@ components:
         more: {type: boolean, description: 'the selection has more than these'}
         succeeded: {type: integer, minimum: 0}
         failed: {type: integer, minimum: 0}
-        reason: {type: [string, 'null'], description: 'colony paused, no live listener or no handler for the type, which change nothing; nothing pending; not finished in time; otherwise null'}
+        reason: {type: [string, 'null'], description: 'colony paused, no live listener or no handler for the type, which refuse a retry or cut it short; nothing pending; not finished in time; otherwise null'}
         dry_run: {type: boolean}
         next: {type: string, description: 'pass it as after; absent on the last page'}
         unhandled: {type: integer, minimum: 1, description: 'of the selected ones, those left alone because no running process handles their type'}

@@ -1055,8 +1055,8 @@ export interface DeadLettersRetried {
   succeeded: number;
   failed: number;
   /**
-   * colony paused, no live listener or no handler for the type, which change nothing; nothing pending; not finished in
-   * time; otherwise null
+   * colony paused, no live listener or no handler for the type, which refuse a retry or cut it short; nothing pending;
+   * not finished in time; otherwise null
    */
   reason: string | null;
   dry_run: boolean;

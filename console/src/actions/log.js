@@ -30,17 +30,13 @@ export const groupFacts = (v) =>
 const retryPage = (v, members) => post(`${V1}/dead-letters/retry`, { ...groupSelection(v), ...members });
 
 /** @param {string | null} reason */
-function throwIfRefused(reason) {
+function obstacleText(reason) {
   if (reason === 'colony paused')
-    throw new Error(
-      t('This colony is paused. Resume it, then retry.', 'Esta colônia está pausada. Retome-a e tente de novo.'),
-    );
+    return t('This colony is paused. Resume it, then retry.', 'Esta colônia está pausada. Retome-a e tente de novo.');
   if (reason === 'no live listener')
-    throw new Error(
-      t(
-        'No process of this colony is running. Start it, then retry.',
-        'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.',
-      ),
+    return t(
+      'No process of this colony is running. Start it, then retry.',
+      'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.',
     );
 }
 
@@ -56,7 +52,7 @@ const unhandledText = (n) =>
 /** Waits until the colony has finished a page, or until `goesOn` is false.
  * @param {Values} v @param {DeadLettersRetried} page @param {(tried: number) => boolean} goesOn */
 async function finish(v, page, goesOn) {
-  throwIfRefused(page.reason);
+  if (obstacleText(page.reason) && page.succeeded + page.failed === 0) throw new Error(obstacleText(page.reason));
   while (page.request && goesOn(page.succeeded + page.failed)) {
     const { succeeded, failed, reason, request } = await retryPage(v, {
       request: page.request,
@@ -78,7 +74,7 @@ function retried({ succeeded, failed, reason, unhandled = 0 }) {
       `Resolvidas: ${number(succeeded)}. Falharam de novo: ${number(failed)}.`,
     ) +
     unhandledText(unhandled) +
-    (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '')
+    (reason ? ` ${obstacleText(reason) ?? t('The colony has not finished yet.', 'A colônia ainda não terminou.')}` : '')
   );
 }
 
@@ -153,7 +149,7 @@ export const logActions = {
         for (const [name, n] of Object.entries({ done, succeeded, failed, unhandled }))
           v[name] = String(Number(v[name]) + n);
         v.after = page.next ?? '';
-        if (page.reason === 'not finished in time') reason = page.reason;
+        if (page.reason === 'not finished in time' || obstacleText(page.reason)) reason = page.reason;
       }
       const left = total - Number(v.done),
         [succeeded, failed, unhandled] = [v.succeeded, v.failed, v.unhandled].map(Number);

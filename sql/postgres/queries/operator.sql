@@ -341,12 +341,14 @@ ORDER BY 1;
 -- name: request_holders
 -- statement: reads
 -- params: request int
--- row: count int
--- The running processes that have yet to finish a request. No locks. Index: the one on request, and the leases' key.
-SELECT count(*)
+-- row: count int, paused bool
+-- The running processes that have yet to finish a request. No locks. Index: the one on request, and the primary keys.
+SELECT count(l.grupo), (count(p.colonia) > 0)::int::int8
 FROM core.reprocess_request r
-JOIN core.consumer_lease l ON (l.colonia, l.grupo) = (r.colonia, r.grupo)
-WHERE r.request = $1::int8 AND r.status || '' IN ('open', 'taken') AND l.expires_at > pg_catalog.clock_timestamp();
+LEFT JOIN core.consumer_lease l ON (l.colonia, l.grupo) = (r.colonia, r.grupo)
+    AND r.status IN ('open', 'taken') AND l.expires_at > pg_catalog.clock_timestamp()
+LEFT JOIN core.consumer_pause p ON p.colonia = r.colonia
+WHERE r.request = $1::int8;
 
 -- name: consumer_pauses
 -- statement: reads

@@ -288,11 +288,13 @@ WHERE r.colonia = ?1 AND r.grupo = ?2 AND r.status IN ('open', 'taken') AND r.st
 ORDER BY 1;
 
 -- name: request_holders
--- No locks. Index: the one on request, and the leases' key.
-SELECT count(*)
+-- No locks. Index: the one on request, and the primary keys.
+SELECT count(l.grupo), count(p.colonia) > 0
 FROM core_reprocess_request r
-CROSS JOIN core_consumer_lease l ON l.colonia = r.colonia AND l.grupo = r.grupo
-WHERE r.request = ?1 AND +r.status IN ('open', 'taken') AND l.boot_id IS ?21 AND l.boot_us > ?22;
+LEFT JOIN core_consumer_lease l ON l.colonia = r.colonia AND l.grupo = r.grupo
+    AND r.status IN ('open', 'taken') AND l.boot_id IS ?21 AND l.boot_us > ?22
+LEFT JOIN core_consumer_pause p ON p.colonia = r.colonia
+WHERE r.request = ?1;
 
 -- name: consumer_pauses
 -- No locks. Index: the primary key.

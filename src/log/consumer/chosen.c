@@ -120,17 +120,36 @@ trilha_status trilha_chosen_request(trilha_store *store, const trilha_chosen *ch
   return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
 }
 
+static trilha_status keep_obstacle(void *user, const trilha_sql_request_holders_row *row, trilha_error *err) {
+  *(const char **)user = row->count > 0 ? NULL : row->paused ? "colony paused" : "no live listener";
+  return TRILHA_OK;
+}
+
+/* A request can be without a process for HANDOVER_MS while a standby takes over, so the wait goes on that long. */
 trilha_status trilha_chosen_await(const trilha_reprocessor *r, int64_t *request, unsigned wait_ms,
                                   trilha_reprocessed *ret_done, trilha_error *err) {
+  enum { SLICE_MS = 250, HANDOVER_MS = 5000 };
   const trilha_sql_request_holders_params params = {.request = *request};
-  int64_t holders = 0;
+  const trilha_bus_phase phase = trilha_bus_phase_of(r->bus);
+  const trilha_deadline end = trilha_deadline_in_ms(wait_ms == 0 ? TRILHA_REPROCESS_WAIT_MS : wait_ms);
+  trilha_deadline handover_end = trilha_deadline_in_ms(HANDOVER_MS);
+  const char *obstacle = NULL;
   bool withdrawn;
-  trilha_status status = trilha_statement_on_log(r->store, trilha_sql_request_holders_into(&params, &holders), err);
-  if (status == TRILHA_OK) status = trilha_reprocess_wait(r, params.request, holders > 0 ? wait_ms : 1, ret_done, err);
-  const bool unfinished =
-      status == TRILHA_OK && trilha_text_is(trilha_text_of(ret_done->reason), "not finished in time");
-  if (!unfinished || holders == 0) *request = 0;
-  if (!unfinished || holders > 0) return status;
+  do {
+    trilha_status status =
+        trilha_statement_on_log(r->store, trilha_sql_request_holders(&params, keep_obstacle, &obstacle), err);
+    if (status == TRILHA_OK) status = trilha_reprocess_wait(r, params.request, wait_ms > 0 && wait_ms < SLICE_MS ? wait_ms : SLICE_MS, ret_done, err);
+    if (status != TRILHA_OK || !trilha_text_is(trilha_text_of(ret_done->reason), "not finished in time")) {
+      *request = 0;
+      return status;
+    }
+    if (trilha_bus_phase_of(r->bus) != phase || phase == TRILHA_BUS_CLOSING) return TRILHA_OK;
+    if (obstacle == NULL) handover_end = trilha_deadline_in_ms(HANDOVER_MS);
+  } while (!trilha_text_is(trilha_text_of(obstacle), "colony paused") && !trilha_deadline_passed(end) &&
+           !trilha_deadline_passed(handover_end));
+  if (obstacle == NULL) return TRILHA_OK;
+  *request = 0;
+  ret_done->reason = obstacle;
   return r->store->delivery->request_withdraw(r->store, params.request, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS),
                                               &withdrawn, err);
 }

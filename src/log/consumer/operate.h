@@ -88,7 +88,8 @@ trilha_status trilha_chosen_check_copy(trilha_store *store, const trilha_chosen 
 /* Stores a request for chosen->ids, with its audit row. *ret_request is 0 if no process listens any more. */
 trilha_status trilha_chosen_request(trilha_store *store, const trilha_chosen *chosen, const trilha_audit_row *audit,
                                     int64_t *ret_request, trilha_error *err) TRILHA_MUST_USE;
-/* Waits for a request. *request becomes 0 if it has ended, or if no running process was left to finish it. */
+/* Waits for a request. *request becomes 0 if it has ended, or if no running process was left to finish it. The
+ * reason is then "colony paused" or "no live listener". */
 trilha_status trilha_chosen_await(const trilha_reprocessor *r, int64_t *request, unsigned wait_ms,
                                   trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
 /* Whether this error of trilha_reprocess_rows() only says that some archived events could not be read. */
@@ -101,6 +102,7 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
 /* Stores the counts so far in the requests, which stay open. The successes that it has stored leave *done. */
 void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, trilha_reprocessed *done);
 
+enum { TRILHA_REPROCESS_WAIT_MS = 30000 }; /* for a wait_ms of 0 */
 /* reprocess.c: waits for a stored request. The reason is "not finished in time" if that has not ended. */
 trilha_status trilha_reprocess_wait(const trilha_reprocessor *r, int64_t request, unsigned wait_ms,
                                     trilha_reprocessed *done, trilha_error *err) TRILHA_MUST_USE;

@@ -16,7 +16,7 @@
 #include "consumer/operate.h"
 #include "seal/find.h"
 
-enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000, SLOW_FAILURE_MS = 2000, PROGRESS_MS = 250 };
+enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, SLOW_FAILURE_MS = 2000, PROGRESS_MS = 250 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -383,7 +383,7 @@ trilha_status trilha_reprocess_explain(const trilha_reprocessor *r, const trilha
 trilha_status trilha_reprocess_wait(const trilha_reprocessor *r, int64_t request, unsigned wait_ms,
                                     trilha_reprocessed *done, trilha_error *err) {
   const trilha_delivery_operations *op = r->store->delivery;
-  trilha_deadline end = trilha_deadline_in_ms(wait_ms == 0 ? WAIT_DEFAULT_MS : wait_ms);
+  trilha_deadline end = trilha_deadline_in_ms(wait_ms == 0 ? TRILHA_REPROCESS_WAIT_MS : wait_ms);
   const trilha_bus_phase first_phase = trilha_bus_phase_of(r->bus);
   for (;;) {
     bool finished;
@@ -414,7 +414,9 @@ trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text
   if (status == TRILHA_OK) status = trilha_chosen_begin(r->store, &pending, err);
   if (status == TRILHA_OK) status = trilha_chosen_add_all(r->store, &pending, err);
   *ret_obstacle = type_count == 0 ? trilha_chosen_obstacle(&pending) : NULL;
-  *ret_why_left = trilha_chosen_unhandled(&pending) == 0 ? NULL : pending.paused ? "colony paused" : "no handler for the type";
+  *ret_why_left = trilha_chosen_unhandled(&pending) == 0 ? NULL
+                  : pending.paused                       ? "colony paused"
+                                                         : "no handler for the type";
   trilha_chosen_done(&pending);
   return status;
 }

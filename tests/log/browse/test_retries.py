@@ -69,6 +69,7 @@ def test_a_retry_keeps_its_failures_when_another_process_takes_over() -> None:
             server.until(lambda: len(server.lines("tried")) == 3)
             server.succeed("consumers", "pause", "--colony", "D-4", "--reason", "deployment")
             (server.store.path / "go").touch()
+        assert counts(server.ask(RETRY, again))[2] == "colony paused"
         server.succeed("consumers", "resume", "--colony", "D-4", "--reason", "deployed")
         with server.running(*CONSUME, "--shell", handler):
             server.until(lambda: counts(server.ask(RETRY, again)) == (0, 5, None))
@@ -86,6 +87,18 @@ def test_the_wait_for_a_retry_ends_with_a_pause() -> None:
             (server.store.path / "go").touch()
             server.until(lambda: "request" not in server.ask(RETRY, again))
         assert server.ask(RETRY, again)["succeeded"] == len(server.rows("/api/v1/dead-letters?status=resolved")) > 0
+
+
+def test_a_retry_whose_consumer_has_stopped_says_why() -> None:
+    with Checked() as server, ThreadPoolExecutor() as pool:
+        fail(server, 20)
+        sql(server, "UPDATE core.dead_letter_queue SET status = 'failed_permanent'")
+        with server.running(*CONSUME, "--shell", "touch began; sleep 1"):
+            await_handler(server)
+            retry = pool.submit(server.store.run, "retry", "--colony", "D-4", "--reason", "ticket 7", "--yes")
+            server.until((server.store.path / "began").exists)
+        outcome = retry.result()
+        assert outcome.status == 1 and "no consumer of D-4 is running" in outcome.err, outcome
 
 
 def test_dead_letters_of_a_dropped_type_are_left_alone_with_the_reason() -> None:

@@ -121,7 +121,7 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
         "nenhum consumidor de %s está em execução: inicie-o e repita. Ou reabra cada dead letter failed_permanent ou "
         "dispensada com `trilha dlq retry ID --reason TEXTO` e use `trilha dlq reprocess --colony %s --exec PROGRAMA`",
         colony, colony);
-  else
+  else if (trilha_json_is(reason, "not finished in time"))
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
   return TRILHA_EXIT_FAILED;
