@@ -88,6 +88,15 @@ typedef struct selection {
   trilha_arena texts;
 } selection;
 
+static trilha_status add_unless_inherited(trilha *handle, const trilha_dead_letter *one, selection *s,
+                                          trilha_error *error) {
+  const trilha_text tipo = trilha_text_of(one->tipo);
+  bool inherited = false;
+  const trilha_status status = trilha_event_is_inherited(handle->store, tipo, one->sequence_number, &inherited, error);
+  if (status != TRILHA_OK) return status;
+  return inherited ? trilha_consumer_copy_held(error) : trilha_chosen_add(&s->chosen, one->id, tipo, error);
+}
+
 static trilha_status select_one(trilha *handle, int64_t id, selection *s, trilha_error *error) {
   const trilha_dead_letters_filter filter = {.id = id};
   trilha_dead_letters *dead_letters = NULL;
@@ -103,8 +112,7 @@ static trilha_status select_one(trilha *handle, int64_t id, selection *s, trilha
     status = colonia == NULL ? trilha_error_no_memory(error) : trilha_chosen_begin(handle->store, &s->chosen, error);
     if (status == TRILHA_OK && !open)
       status = trilha_dead_letter_dismissals(handle, &id, 1, note_dismissed, &s->is_dismissed, error);
-    if (status == TRILHA_OK && (open || s->is_dismissed))
-      status = trilha_chosen_add(&s->chosen, id, trilha_text_of(one->tipo), one->sequence_number, error);
+    if (status == TRILHA_OK && (open || s->is_dismissed)) status = add_unless_inherited(handle, one, s, error);
   }
   trilha_deadletter_letters_free(dead_letters);
   return status;
@@ -137,8 +145,7 @@ static trilha_status retry_selection(trilha *handle, trilha_retry_run *run, sele
   trilha_chosen *chosen = &s->chosen;
   trilha_status status = run->options.id != 0 ? select_one(handle, run->options.id, s, error)
                                               : trilha_chosen_begin(handle->store, chosen, error);
-  if (status == TRILHA_OK && run->options.id == 0) status = trilha_chosen_add_all(handle->store, chosen, error);
-  if (status == TRILHA_OK && chosen->selected > 0) status = trilha_chosen_check_copy(handle->store, chosen, error);
+  if (status == TRILHA_OK && run->options.id == 0) status = trilha_chosen_add_own(handle->store, chosen, error);
   if (status != TRILHA_OK) return status;
   run->retried = (trilha_dead_letters_retried){.selected = chosen->selected,
                                                .reason = chosen->selected == 0 ? "nothing pending" : NULL,

@@ -54,26 +54,21 @@ trilha_status trilha_chosen_begin(trilha_store *store, trilha_chosen *chosen, tr
 void trilha_chosen_done(trilha_chosen *chosen) {
   trilha_buffer_done(&chosen->types);
   trilha_buffer_done(&chosen->ids);
-  trilha_buffer_done(&chosen->oldest_type);
 }
 
-trilha_status trilha_chosen_add(trilha_chosen *c, int64_t id, trilha_text tipo, int64_t sequence_number,
-                                trilha_error *err) {
+trilha_status trilha_chosen_add(trilha_chosen *c, int64_t id, trilha_text tipo, trilha_error *err) {
   c->more = c->selected == c->filter.limit;
   if (c->more) return TRILHA_OK;
-  if (c->selected++ == 0) {
-    trilha_buffer_add_text(&c->oldest_type, tipo);
-    c->oldest_sequence = sequence_number;
-  }
+  c->selected++;
   c->last_id = id;
   size_t at = 0;
   while (at < c->types.size && !trilha_text_is(tipo, c->types.data + at)) at += strlen(c->types.data + at) + 1;
   if (at < c->types.size) trilha_buffer_append(&c->ids, &id, sizeof id);
-  return trilha_buffer_check(c->ids.failed != TRILHA_OK ? &c->ids : &c->oldest_type, err);
+  return trilha_buffer_check(&c->ids, err);
 }
 
 static trilha_status add_row(void *user, const trilha_sql_letters_to_retry_row *row, trilha_error *err) {
-  return trilha_chosen_add(user, row->id, row->tipo, row->sequence_number, err);
+  return trilha_chosen_add(user, row->id, row->tipo, err);
 }
 
 trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, trilha_error *err) {
@@ -91,12 +86,23 @@ const char *trilha_chosen_obstacle(const trilha_chosen *c) {
   return c->paused ? "colony paused" : c->types.size == 0 ? "no live listener" : "no handler for the type";
 }
 
+static trilha_status list_event(void *user, const trilha_sql_letters_to_retry_row *row, trilha_error *err) {
+  trilha_inherited_add(user, (size_t)row->id, row->tipo, row->sequence_number - 1);
+  return TRILHA_OK;
+}
+
 /* Inherited dead letters are older than the copy's own. */
-trilha_status trilha_chosen_check_copy(trilha_store *store, const trilha_chosen *c, trilha_error *err) {
-  bool inherited = false;
-  const trilha_status status =
-      trilha_event_is_inherited(store, trilha_buffer_text(&c->oldest_type), c->oldest_sequence, &inherited, err);
-  return status == TRILHA_OK && inherited ? trilha_consumer_copy_held(err) : status;
+trilha_status trilha_chosen_add_own(trilha_store *store, trilha_chosen *c, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED events = {0};
+  trilha_chosen_filter all = c->filter;
+  all.limit = INT64_MAX;
+  bool in_copy = false;
+  trilha_status status = trilha_event_is_inherited(store, (trilha_text){0}, 0, &in_copy, err);
+  if (status == TRILHA_OK && in_copy) status = visit_selected(store, &all, true, list_event, &events, err);
+  if (status == TRILHA_OK) status = trilha_inherited_last(store, &events, &c->filter.after_id, err);
+  if (status == TRILHA_OK) status = trilha_chosen_add_all(store, c, err);
+  return status == TRILHA_OK && c->selected == 0 && c->filter.after_id > all.after_id ? trilha_consumer_copy_held(err)
+                                                                                      : status;
 }
 
 static trilha_status keep_request(void *user, const trilha_sql_letters_request_row *row, trilha_error *err) {
@@ -138,7 +144,9 @@ trilha_status trilha_chosen_await(const trilha_reprocessor *r, int64_t *request,
   do {
     trilha_status status =
         trilha_statement_on_log(r->store, trilha_sql_request_holders(&params, keep_obstacle, &obstacle), err);
-    if (status == TRILHA_OK) status = trilha_reprocess_wait(r, params.request, wait_ms > 0 && wait_ms < SLICE_MS ? wait_ms : SLICE_MS, ret_done, err);
+    if (status == TRILHA_OK)
+      status = trilha_reprocess_wait(r, params.request, wait_ms > 0 && wait_ms < SLICE_MS ? wait_ms : SLICE_MS,
+                                     ret_done, err);
     if (status != TRILHA_OK || !trilha_text_is(trilha_text_of(ret_done->reason), "not finished in time")) {
       *request = 0;
       return status;

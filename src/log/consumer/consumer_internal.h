@@ -139,11 +139,6 @@ trilha_status trilha_consumer_check_cursors(trilha_consumer *c, trilha_error *er
 /* inherited.c: whether the database is a copy that nobody has answered, and c->positions are before an event of its
  * original. For a member of a Kafka group, only the first. */
 trilha_status trilha_consumer_has_inherited(const trilha_consumer *c, bool *ret_has, trilha_error *err);
-/* Whether a stored event is the original's. Without a type, whether the database is an unanswered copy at all. */
-trilha_status trilha_event_is_inherited(trilha_store *store, trilha_text tipo, int64_t sequence_number, bool *ret_is,
-                                        trilha_error *err) TRILHA_MUST_USE;
-/* CONFLICT (COPY_HELD). */
-trilha_status trilha_consumer_copy_held(trilha_error *err);
 /* Logs that error once, and returns when it has ended or the consumer is asked to stop. Call it without a lease. */
 trilha_status trilha_consumer_wait_while_inherited(trilha_consumer *c, const trilha_error *why, trilha_error *err);
 

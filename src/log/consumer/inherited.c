@@ -12,7 +12,7 @@
 
 enum { POLL_MS = 1000 };
 
-static void add_cursor(trilha_buffer *list, size_t item, trilha_text tipo, int64_t last_sequence) {
+void trilha_inherited_add(trilha_buffer *list, size_t item, trilha_text tipo, int64_t last_sequence) {
   trilha_buffer_add_format(list, "%c[%zu,", list->size == 0 ? '[' : ',', item);
   trilha_json_write_string(list, tipo);
   trilha_buffer_add_format(list, ",%lld]", (long long)last_sequence);
@@ -39,7 +39,7 @@ trilha_status trilha_consumer_has_inherited(const trilha_consumer *c, bool *ret_
   TRILHA_BUFFER_SCOPED list = {0};
   if (c->feed != NULL) trilha_buffer_add_string(&list, "[[0]");
   for (size_t i = 0; c->feed == NULL && i < c->options.type_count; i++)
-    add_cursor(&list, i, c->types[i], c->positions[i].last_sequence);
+    trilha_inherited_add(&list, i, c->types[i], c->positions[i].last_sequence);
   *ret_has = false;
   const trilha_status status = trilha_log_record_address(c->store, err);
   return status == TRILHA_OK ? visit_held(c->store, &list, note_held, ret_has, err) : status;
@@ -51,9 +51,18 @@ trilha_status trilha_event_is_inherited(trilha_store *store, trilha_text tipo, i
   if (tipo.data == NULL)
     trilha_buffer_add_string(&list, "[[0]");
   else
-    add_cursor(&list, 0, tipo, sequence_number - 1);
+    trilha_inherited_add(&list, 0, tipo, sequence_number - 1);
   *ret_is = false;
   return visit_held(store, &list, note_held, ret_is, err);
+}
+
+static trilha_status keep_last(void *user, const trilha_sql_log_inherited_unread_row *row, trilha_error *err) {
+  if (row->item > *(int64_t *)user) *(int64_t *)user = row->item;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_inherited_last(trilha_store *store, trilha_buffer *list, int64_t *item, trilha_error *err) {
+  return visit_held(store, list, keep_last, item, err);
 }
 
 trilha_status trilha_consumer_copy_held(trilha_error *err) {
@@ -86,6 +95,6 @@ trilha_status trilha_inherited_describe(trilha_store *store, trilha_consumer_sta
   TRILHA_BUFFER_SCOPED list = {0};
   for (size_t i = 0; i < count; i++)
     if (items[i].kafka == NULL && strcmp(items[i].state, "stopped") == 0)
-      add_cursor(&list, i, trilha_text_of(items[i].tipo), items[i].last_sequence);
+      trilha_inherited_add(&list, i, trilha_text_of(items[i].tipo), items[i].last_sequence);
   return visit_held(store, &list, mark_held, items, err);
 }

@@ -36,6 +36,16 @@ trilha_status trilha_retirement_describe(trilha_store *store, trilha_text coloni
 /* inherited.c: gives the stopped items that a copy holds the state "held". */
 trilha_status trilha_inherited_describe(trilha_store *store, trilha_consumer_state *items, size_t count,
                                         trilha_error *err) TRILHA_MUST_USE;
+/* Whether a stored event is the original's. Without a type, whether the database is an unanswered copy at all. */
+trilha_status trilha_event_is_inherited(trilha_store *store, trilha_text tipo, int64_t sequence_number, bool *ret_is,
+                                        trilha_error *err) TRILHA_MUST_USE;
+/* CONFLICT (COPY_HELD). */
+trilha_status trilha_consumer_copy_held(trilha_error *err);
+/* Adds a cursor to a list, under the number `item`. */
+void trilha_inherited_add(trilha_buffer *list, size_t item, trilha_text tipo, int64_t last_sequence);
+/* Raises *item to the highest number of a listed cursor whose next event is inherited. It closes the list. */
+trilha_status trilha_inherited_last(trilha_store *store, trilha_buffer *list, int64_t *item,
+                                    trilha_error *err) TRILHA_MUST_USE;
 
 /* retry.c */
 /* Adds the time limits of their holders to a list of consumers. */
@@ -67,24 +77,20 @@ typedef struct trilha_chosen {
   trilha_buffer ids;   /* of the selected ones that have such a type, as int64_t */
   int64_t selected, last_id;
   bool more;
-  trilha_buffer oldest_type;
-  int64_t oldest_sequence;
 } trilha_chosen;
 /* Reads the processes of chosen->filter.colonia. Call trilha_chosen_done() even if it fails. */
 trilha_status trilha_chosen_begin(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
 void trilha_chosen_done(trilha_chosen *chosen);
 void trilha_chosen_add_type(trilha_chosen *chosen, trilha_text tipo);
-trilha_status trilha_chosen_add(trilha_chosen *chosen, int64_t id, trilha_text tipo, int64_t sequence_number,
-                                trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_chosen_add(trilha_chosen *chosen, int64_t id, trilha_text tipo, trilha_error *err) TRILHA_MUST_USE;
 /* Adds those that chosen->filter selects. */
 trilha_status trilha_chosen_add_all(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
 /* How many of them have a type that no process handles; 0 if no process runs. */
 int64_t trilha_chosen_unhandled(const trilha_chosen *chosen);
 /* Why no process would run any of them now, as a trilha_reprocessed.reason. NULL: one would. */
 const char *trilha_chosen_obstacle(const trilha_chosen *chosen);
-/* CONFLICT (COPY_HELD) if the database looks like a copy that has inherited one of them. */
-trilha_status trilha_chosen_check_copy(trilha_store *store, const trilha_chosen *chosen,
-                                       trilha_error *err) TRILHA_MUST_USE;
+/* As trilha_chosen_add_all(), without those that a copy has inherited. CONFLICT (COPY_HELD) if there are only such. */
+trilha_status trilha_chosen_add_own(trilha_store *store, trilha_chosen *chosen, trilha_error *err) TRILHA_MUST_USE;
 /* Stores a request for chosen->ids, with its audit row. *ret_request is 0 if no process listens any more. */
 trilha_status trilha_chosen_request(trilha_store *store, const trilha_chosen *chosen, const trilha_audit_row *audit,
                                     int64_t *ret_request, trilha_error *err) TRILHA_MUST_USE;

@@ -199,6 +199,8 @@ def test_a_copy_retries_only_its_own_dead_letters_until_it_is_acknowledged() -> 
         copy = dumped(scene)
         copy.publish(1)
         copy.run(*failing)
+        assert "would be retried: 1\n" in copy.run("retry", "--colony", "mail").out
+        assert "dead_letters" in [row.get("kind") for row in parsed(copy.folder.run("doctor", "--json", TRILHA_STORE=copy.url).out)]
         scene.folder.write("mail", "")
         consumer = copy.start(*consume("mail"), stderr="consumer.log")
         try:

@@ -9,6 +9,7 @@
 #include "base/uuid.h"
 #include "consumer/kafka/handover.h"
 #include "consumer/kafka/operate.h"
+#include "consumer/operate.h"
 #include "store/guarantee.h"
 #include "store/restore.h"
 
