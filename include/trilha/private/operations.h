@@ -5,6 +5,7 @@
 #define TRILHA_PRIVATE_OPERATIONS_H
 
 #include "trilha/browse.h"
+#include "trilha/delayed.h"
 #include "trilha/outbox_browse.h"
 #include "trilha/repair.h"
 
@@ -28,6 +29,10 @@ trilha_status trilha_dead_letters_dismiss_in(trilha *handle, const trilha_dismis
 trilha_status trilha_dead_letter_groups_of(trilha *handle, const trilha_dead_letter_groups_filter *filter,
                                            trilha_text error_text, trilha_text status,
                                            trilha_dead_letter_group_visit visit, void *user,
+                                           trilha_error *error) TRILHA_MUST_USE;
+
+/* As trilha_outbox_schedules(), without failing, succeeded_at and stuck_message_id, whose cost grows with a backlog. */
+trilha_status trilha_outbox_schedule_times(trilha_outbox *outbox, trilha_outbox_schedule_visit visit, void *user,
                                            trilha_error *error) TRILHA_MUST_USE;
 
 /* An absent text matches everything. The times are inclusive. */

@@ -28,10 +28,11 @@ FROM {{p}}outbox_enqueue($1::text, $2::text, $3::text, $4::text, $5::text, $6::t
 
 -- name: schedules
 -- statement: reads
--- params: overdue_ms int
+-- params: overdue_ms int, with_outcome bool
 -- row: name text, cron text, time_zone text, last_at time, last_message_id uuid, next_at time, is_waiting bool,
 -- row: is_overdue bool, succeeded_at time, failed_message_id uuid, awaited_message_id uuid
 SELECT f.name, f.cron, f.time_zone, f.last_at, f.last_message_id, f.next_at, f.is_waiting::int::int8,
     f.is_overdue::int::int8, o.succeeded_at, o.failed_message_id, o.awaited_message_id
-FROM {{p}}outbox_schedules($1::int8) f, {{p}}outbox_schedule_outcome(f.name) o
+FROM {{p}}outbox_schedules($1::int8) f
+LEFT JOIN LATERAL (SELECT * FROM {{p}}outbox_schedule_outcome(f.name) WHERE $2::int8 <> 0 OFFSET 0) o ON true
 ORDER BY f.name COLLATE "C";

@@ -70,14 +70,14 @@ VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?8, ?9, ?10);
 SELECT s.name, s.cron, s.time_zone, s.last_us, s.last_message_id, s.next_us,
     EXISTS (SELECT 1 FROM {{p}}outbox_delayed o WHERE o.message_id = s.last_message_id),
     coalesce(s.next_us, s.done_us) < ?20 - ?1 * 1000,
-    nullif(s.success_us, 0),
+    iif(?2, nullif(s.success_us, 0), NULL),
     (
         SELECT max(o.message_id)
         FROM {{p}}outbox_occurrence o
         CROSS JOIN {{p}}outbox_destination t
         CROSS JOIN {{p}}outbox_lane l ON l.destination = t.destination AND l.aggregate_id = o.aggregate_id
-        WHERE o.name = s.name AND l.failed_us > s.success_us),
-    s.awaited_message_id
+        WHERE ?2 AND o.name = s.name AND l.failed_us > s.success_us),
+    iif(?2, s.awaited_message_id, NULL)
 FROM (
     SELECT k.*, max(coalesce(k.succeeded_us, 0),
         (SELECT coalesce(max(o.succeeded_us), 0) FROM {{p}}outbox_occurrence o WHERE o.name = k.name)) AS success_us

@@ -2,6 +2,7 @@
 #include "trilha/delayed.h"
 
 #include "doctor/check.h"
+#include "trilha/private/operations.h"
 
 typedef struct overdue_schedules {
   trilha_doctor *d;
@@ -27,7 +28,7 @@ void trilha_doctor_delayed(trilha_doctor *d) {
   overdue_schedules schedules = {.d = d};
   trilha_status status = trilha_outbox_delayed_count(d->outbox, &counts, &error);
   if (status == TRILHA_OK && counts.overdue > counts.id_taken)
-    status = trilha_outbox_schedules(d->outbox, report_schedule, &schedules, &error);
+    status = trilha_outbox_schedule_times(d->outbox, report_schedule, &schedules, &error);
   if (status != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);
     return;

@@ -12,6 +12,7 @@
 #include "trilha/delayed.h"
 #include "trilha/ids.h"
 #include "trilha/outbox_browse.h"
+#include "trilha/private/operations.h"
 #include "view/object.h"
 
 enum { FOUND_MAX = 100, SEARCH_MS = 20000 };
@@ -187,7 +188,7 @@ static trilha_status add_schedule(void *user, const trilha_outbox_schedule *sche
 
 static trilha_status search_outbox(search *s, trilha_outbox *outbox, trilha_error *err) {
   trilha_status status =
-      s->call->caller.identity.all_tenants ? trilha_outbox_schedules(outbox, add_schedule, s, err) : TRILHA_OK;
+      s->call->caller.identity.all_tenants ? trilha_outbox_schedule_times(outbox, add_schedule, s, err) : TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++) {
     status = find_aggregates(s, outbox, s->tenants[i], err);
     if (status == TRILHA_OK)

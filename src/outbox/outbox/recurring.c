@@ -9,6 +9,7 @@
 #include "outbox/outbox.h"
 #include "store/operator.h"
 #include "trilha/delayed.h"
+#include "trilha/private/operations.h"
 
 enum {
   STANDBY_MS = 5000,     /* between the reads of a process whose definition is not in force */
@@ -136,13 +137,23 @@ static trilha_status visit_row(void *user, const trilha_sql_schedules_row *row, 
   return l->visit(l->user, &schedule);
 }
 
-trilha_status trilha_outbox_schedules(trilha_outbox *outbox, trilha_outbox_schedule_visit visit, void *user,
-                                      trilha_error *error) {
+static trilha_status list_schedules(trilha_outbox *outbox, bool with_outcome, trilha_outbox_schedule_visit visit,
+                                    void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   trilha_error own = {0};
   if (trilha_outbox_check_schema(outbox, &own) != TRILHA_OK) /* without its migration it has none */
     return strcmp(own.code, "OUTBOX_OUTDATED") == 0 ? TRILHA_OK : trilha_error_copy(error, &own);
-  const trilha_sql_schedules_params params = {.overdue_ms = TRILHA_DELAYED_OVERDUE_MS};
+  const trilha_sql_schedules_params params = {.overdue_ms = TRILHA_DELAYED_OVERDUE_MS, .with_outcome = with_outcome};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_schedules(&params, visit_row, &(listing){visit, user}),
                                     error);
+}
+
+trilha_status trilha_outbox_schedules(trilha_outbox *outbox, trilha_outbox_schedule_visit visit, void *user,
+                                      trilha_error *error) {
+  return list_schedules(outbox, true, visit, user, error);
+}
+
+trilha_status trilha_outbox_schedule_times(trilha_outbox *outbox, trilha_outbox_schedule_visit visit, void *user,
+                                           trilha_error *error) {
+  return list_schedules(outbox, false, visit, user, error);
 }

@@ -17,6 +17,7 @@
 #include "support/cases.h"
 #include "support/expect.h"
 #include "trilha/delayed.h"
+#include "trilha/private/operations.h"
 
 #define HOUR(n)   (INT64_C(1577836800000) + (n)*INT64_C(3600000)) /* of 1 January 2020 */
 #define FUTURE_MS INT64_C(7258118400000)
@@ -291,6 +292,8 @@ static void a_schedule_fails_until_an_occurrence_succeeds_and_keeps_its_last_suc
   trilha_producer_run(&w.p, "UPDATE {p}outbox_lane SET state = 'X'");
   CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, listed, error));
   assert_string_equal(listed, expected);
+  CHECKED(trilha_outbox_schedule_times(w.outbox, note_outcome, listed, error));
+  assert_string_equal(listed, "0||");
 
   assert_sends_in_two_passes(&w, "everything", "02 ");
   CHECKED(trilha_outbox_schedules(w.outbox, note_outcome, expected, error));
