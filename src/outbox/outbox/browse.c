@@ -362,22 +362,19 @@ typedef struct trail_page {
   void *user;
   const trilha_trail_filter *filter;
   int64_t from_us, to_us, rows, limit, unread, below[2]; /* unread: rows of the statement that may still be examined */
-  bool more;
+  bool more, ended;                                      /* ended: at an entry before from_us */
 } trail_page;
-
-static bool is_wanted(const trail_page *page, const trilha_sql_trail_row *row) {
-  const trilha_trail_filter *f = page->filter;
-  int64_t at_us = 0;
-  (void)trilha_timestamp_parse(row->at, &at_us);
-  return at_us >= page->from_us && at_us <= page->to_us &&
-         (f->action.data == NULL || trilha_text_equal(f->action, row->action)) &&
-         (f->user.data == NULL || trilha_text_equal(f->user, row->user));
-}
 
 static trilha_status visit_entry(void *user, const trilha_sql_trail_row *row, trilha_error *err) {
   trail_page *page = user;
-  const bool wanted = is_wanted(page, row);
-  page->more |= page->unread-- == 0 || (wanted && page->rows++ == page->limit);
+  const trilha_trail_filter *f = page->filter;
+  int64_t at_us = 0;
+  (void)trilha_timestamp_parse(row->at, &at_us);
+  page->ended |= at_us < page->from_us;
+  if (page->more || page->ended) return TRILHA_OK;
+  const bool wanted = at_us <= page->to_us && (f->action.data == NULL || trilha_text_equal(f->action, row->action)) &&
+                      (f->user.data == NULL || trilha_text_equal(f->user, row->user));
+  page->more = page->unread-- == 0 || (wanted && page->rows++ == page->limit);
   if (page->more) return TRILHA_OK;
   page->below[row->is_maintenance] = row->id;
   if (!wanted) return TRILHA_OK;
@@ -408,7 +405,7 @@ trilha_status trilha_outbox_trail_search(trilha_outbox *outbox, const trilha_tra
   if (outbox == NULL || visit == NULL || ret_next == NULL)
     return trilha_outbox_missing(error, "the outbox, the visitor and ret_next");
   const trilha_trail_filter *f = filter;
-  const bool scans = f->action.data != NULL || f->user.data != NULL || f->from.data != NULL || f->to.data != NULL;
+  const bool scans = f->action.data != NULL || f->user.data != NULL || f->to.data != NULL;
   trail_page page = {
       visit, user, f, INT64_MIN, INT64_MAX, .limit = trilha_page_rows(f->limit), .below = {above_all, above_all}};
   page.unread = scans ? TRILHA_OUTBOX_SCAN_MAX : page.limit;

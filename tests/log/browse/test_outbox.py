@@ -57,6 +57,7 @@ def test_failed_attempts_are_kept_masked_bounded_and_purged_with_the_message():
         for query, rows in (("action=trilha.outbox-message.retried", trail[1:]), (f"user={user}&to={trail[1]['at']}", trail[1:]), (f"from={at}", trail[:1]),
                             ("user=nobody", [])):
             assert sum(server.pages(f"{BASE}/operations?limite=1&{query}"), []) == rows, query
+        assert server.pages(f"{BASE}/operations?limite=1&from={at}") == [trail[:1]], "the first older entry ends the list"
         server.ask(BASE + "/operations?from=never", status=400)
         for name, count in ((user, 2), ("nobody", 0)):
             assert len(server.succeed("audit", "list", "--by", name, "--action", trail[1]["action"], "--json").splitlines()) == count
