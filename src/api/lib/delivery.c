@@ -10,6 +10,7 @@
 #include "consumer/operate.h"
 #include "lib/handle.h"
 #include "lib/reprocess_audit.h"
+#include "store/operator.h"
 #include "trilha/private/bindings.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
@@ -168,9 +169,27 @@ trilha_status trilha_reprocess_with(trilha *handle, trilha_text colonia, const i
   return status == TRILHA_OK ? trilha_reprocess_explain(&r, ret_reprocessed, error) : status;
 }
 
+/* A detached copy must not repeat its original's effects. */
+static trilha_status check_not_detached(trilha *handle, int64_t id, trilha_error *error) {
+  int64_t inherited = 0;
+  trilha_dead_letters *found = NULL;
+  const trilha_dead_letters_filter filter = {.id = id, .status = TRILHA_TEXT("dismissed")};
+  trilha_status status = trilha_statement_on_log(handle->store, trilha_sql_log_inherited_into(&inherited), error);
+  if (status != TRILHA_OK || inherited == 0 || id <= 0) return status;
+  status = trilha_deadletter_query(handle->deadletter, &filter, &found, error);
+  if (status == TRILHA_OK && found->count > 0 && found->items[0].sequence_number <= inherited)
+    status = trilha_error_set(error, TRILHA_CONFLICT, "DEAD_LETTER_STATE",
+                              "dead letter %lld is of an event that this copy inherited, so it cannot be retried. To "
+                              "deliver such events, move the cursor back",
+                              (long long)id);
+  trilha_deadletter_letters_free(found);
+  return status;
+}
+
 trilha_status trilha_dead_letter_retry(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
                                        trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = check_not_detached(handle, id, error);
   return status == TRILHA_OK ? trilha_deadletter_reopen(handle->deadletter, id, user, reason, error) : status;
 }
 

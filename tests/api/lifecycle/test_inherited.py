@@ -235,6 +235,15 @@ def test_a_dump_has_one_finding_and_its_dead_letters_wait_until_a_detach_dismiss
             assert "COPY_HELD" in copy.run("retry", *selection, "--reason", "test", status=1).err
         detach(copy, "--force")
         assert [len(parsed(copy.run("dlq", "list", "--status", status, "--json").out)) for status in ("dismissed", "resolved_only")] == [1, 0]
+        assert "this copy inherited" in copy.run("dlq", "retry", "1", "--reason", "test", status=1).err
+        before = handled(scene, "mail")
+        consumer = copy.start(*consume("mail"), stderr="consumer.log")
+        try:
+            wait_until(lambda: "this copy inherited" in copy.run("retry", "1", "--reason", "test", status=1).err, "the retry is refused")
+        finally:
+            consumer.terminate()
+            consumer.communicate()
+        assert handled(scene, "mail") == before
 
 
 @tap.only_if(KIND == "sqlite")
