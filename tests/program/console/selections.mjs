@@ -116,7 +116,9 @@ const cases = {
 
   async a_failing_schedule_is_found_by_its_name_and_leads_to_its_occurrence() {
     const key = 'nightly/2026-03-01T02:30:00Z';
-    const [good, stuck] = [site.enqueue('acme', 'nightly/first', '{}'), site.enqueue('acme', key, '{"note": "refused"}')];
+    const good = site.enqueue('acme', 'nightly/first', '{}');
+    await until(() => sql(`SELECT status FROM billing.producer_outbox WHERE message_id = '${good}'`).trim() === 'Dispatched');
+    const stuck = site.enqueue('acme', key, '{"note": "refused"}');
     const [since, done, next, far] = site.postgres ? ['since', 'done_until', 'next_at', "'2200-01-01'"] : ['since_us', 'done_us', 'next_us', 7258118400000000];
     sql(`INSERT INTO billing.outbox_declared_schedule (build, name, cron, time_zone, message_type, destinations, ${since})
         VALUES ('b', 'nightly', '30 2 * * *', 'UTC', 'invoice.issued', '', ${far});
