@@ -256,18 +256,19 @@ test('a transaction that outlasts its relay leaves its lane to the next one', as
   assert.deepEqual(await sql(store, lanes), [{ state: 'R', attempts: 0, is_due: true }]);
 });
 
-test('a long transaction commits after it has taken a role without rights', async (t) => {
-  const { pool, enqueue, idle, calls } = await scene(t);
-  await transaction(pool, async (tx) => {
-    assert.equal(await enqueue(tx, order('1')), 1);
-    await tx.query('SET LOCAL ROLE pg_monitor');
-    await outlast(tx);
+for (const setting of ['SET LOCAL ROLE pg_monitor', 'SET TRANSACTION READ ONLY'])
+  test(`a long transaction commits after ${setting}`, async (t) => {
+    const { pool, enqueue, idle, calls } = await scene(t);
+    await transaction(pool, async (tx) => {
+      assert.equal(await enqueue(tx, order('1')), 1);
+      await tx.query(setting);
+      await outlast(tx);
+    });
+    await idle();
+    assert.deepEqual(attemptsOf(calls), [1]);
   });
-  await idle();
-  assert.deepEqual(attemptsOf(calls), [1]);
-});
 
-test('the commit of a leased message is flushed, although the work has turned that off', async (t) => {
+test('only the commit of a leased message is flushed although the work has turned that off', async (t) => {
   const { store, pool, enqueue, idle } = await scene(t);
   await sql(
     store,
@@ -283,6 +284,13 @@ test('the commit of a leased message is flushed, although the work has turned th
   });
   await idle();
   assert.deepEqual(await sql(store, 'SELECT setting FROM seen'), [{ setting: 'local' }]);
+  await transaction(pool, async (tx) => {
+    await tx.query('SET LOCAL synchronous_commit = off');
+    assert.equal(await enqueue(tx, order('2')), 0);
+    await tx.query('INSERT INTO seen DEFAULT VALUES');
+  });
+  await idle();
+  assert.deepEqual(await sql(store, 'SELECT DISTINCT setting FROM seen'), [{ setting: 'off' }]);
 });
 
 test('after a purge, a new aggregate still needs no read', async (t) => {

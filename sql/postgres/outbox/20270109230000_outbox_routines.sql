@@ -1792,7 +1792,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_report_transaction 79decae8ccc16c3710a8a3bfab6cf532d6531d3496394d8f75d87545af25f46f
+-- source: outbox/outbox_report_transaction ebfd5748f4ea059f65d5854a7f4abf38e3c5052e6c5d9598ca341e0772e1e52e
 
 -- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
 -- The notice has SQLSTATE TL900 and six words: the transaction's id, the server's start time, the backend's process
@@ -1806,11 +1806,13 @@ BEGIN
             extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_backend_pid(),
             pg_catalog.textne(pg_catalog.current_setting('synchronous_standby_names'), ''),
             CASE
-                WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, '
-                    'uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)'::pg_catalog.regprocedure,
+                WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(pg_catalog.text, pg_catalog.text, '
+                    'pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, '
+                    'pg_catalog.uuid, pg_catalog.uuid, pg_catalog.text, pg_catalog.uuid, pg_catalog.text, '
+                    'pg_catalog.timestamptz, pg_catalog.text[], bigint, pg_catalog.text, bigint)'::pg_catalog.regprocedure,
                     'EXECUTE') THEN 'f f'
-                WHEN pg_catalog.has_function_privilege(
-                    '{{p}}outbox_saved_lease(text, uuid, text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
+                WHEN pg_catalog.has_function_privilege('{{p}}outbox_saved_lease(pg_catalog.text, pg_catalog.uuid, '
+                    'pg_catalog.text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
                 ELSE 'f t'
             END);
 END

@@ -624,7 +624,7 @@ const operating = {
     await see(page, 'Retry 1,010 messages');
     await capture(page, 'bulk');
     await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
-    await see(page, 'No lane is blocked');
+    await see(page, 'No worker delivers to this destination');
     await show(page, 'audit?view=outbox');
     assert.equal((await turnPage(page, 'Next page')).length, 50);
     if (!process.env.TRILHA_ALL_CASES) return;
@@ -634,7 +634,7 @@ const operating = {
     await see(page, 'Discard 1,010 messages');
     await page.getByLabel('without checking').check();
     await confirm(page, 'Discard', 'test data', 'Discarded: 1,010.');
-    await see(page, 'No lane is blocked');
+    await see(page, 'No worker delivers to this destination'); // for the messages behind one head
   },
 
   async a_jump_of_the_sequence_is_no_traffic(_, page) {

@@ -25,11 +25,6 @@ function newMessageId(): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
-/** A transaction that has changed its role since the enqueue keeps its leases. */
-const giveBack = (schema: string, id: string, leaseMs: number): string =>
-  `DO $$ BEGIN PERFORM "${schema}".outbox_saved_give_back('${id}', ${leaseMs});
-  EXCEPTION WHEN insufficient_privilege THEN NULL; END $$`;
-
 /** @internal Undefined if the relay reserves no lane. Otherwise the end of the transaction passes the lanes on. */
 export function reserveLanes(
   relay: RunningRelay,
@@ -56,8 +51,8 @@ export function reserveLanes(
   let isLate = false;
   watch.leases = {
     beforeCommit() {
-      isLate = now() > commitBy && reserved.some((_, index) => isLeased(index));
-      return isLate ? giveBack(schema, id, Number(terms?.split('\n')[1])) : undefined;
+      isLate = now() > commitBy && lines !== undefined && reserved.some((_, index) => isLeased(index));
+      return isLate ? `SELECT "${schema}".outbox_saved_give_back('${id}', ${terms?.split('\n')[1]})` : undefined;
     },
     end(outcome, answer) {
       watch.leases = undefined;

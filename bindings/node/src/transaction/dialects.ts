@@ -54,8 +54,8 @@ const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mar
  */
 export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid,
   pg_catalog.current_setting('trilha.lease', true) AS lease, ${STANDBY_SETTINGS},
-  CASE WHEN pg_catalog.current_setting('trilha.lease', true) <> '' AND pg_catalog.current_setting('synchronous_commit') = 'off'
-    THEN pg_catalog.set_config('synchronous_commit', 'local', true) END AS flushed`;
+  CASE WHEN pg_catalog.current_setting('synchronous_commit') = 'off'
+    AND pg_catalog.strpos(pg_catalog.current_setting('trilha.lease', true), '{') > 0 THEN pg_catalog.set_config('synchronous_commit', 'local', true) END AS flushed`;
 
 /** @internal After an effect's own ROLLBACK, a COMMIT succeeds with nothing to commit. `last` is LAST_STATEMENT's row. */
 export async function refuseRolledBack(connection: Pick<Queries, 'query'>, last: Row, xid?: string): Promise<void> {

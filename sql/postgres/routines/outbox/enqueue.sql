@@ -287,11 +287,13 @@ BEGIN
             extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_backend_pid(),
             pg_catalog.textne(pg_catalog.current_setting('synchronous_standby_names'), ''),
             CASE
-                WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, '
-                    'uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)'::pg_catalog.regprocedure,
+                WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(pg_catalog.text, pg_catalog.text, '
+                    'pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, '
+                    'pg_catalog.uuid, pg_catalog.uuid, pg_catalog.text, pg_catalog.uuid, pg_catalog.text, '
+                    'pg_catalog.timestamptz, pg_catalog.text[], bigint, pg_catalog.text, bigint)'::pg_catalog.regprocedure,
                     'EXECUTE') THEN 'f f'
-                WHEN pg_catalog.has_function_privilege(
-                    '{{p}}outbox_saved_lease(text, uuid, text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
+                WHEN pg_catalog.has_function_privilege('{{p}}outbox_saved_lease(pg_catalog.text, pg_catalog.uuid, '
+                    'pg_catalog.text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
                 ELSE 'f t'
             END);
 END

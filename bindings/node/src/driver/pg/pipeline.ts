@@ -43,7 +43,7 @@ export class PgPipeline {
   xid: string | undefined;
   /** After the commit: the last callback that was not rolled back, and the ending's column. */
   outcome: { lastCallback: number; column: string | null } | undefined;
-  /** Called next to the COMMIT, whatever hooks the library runs around it. `before` may return a statement to send first. */
+  /** Called next to the COMMIT, whatever hooks the library runs around it. `before` may return a statement, which may fail. */
   atCommit: { before(): string | undefined; after(lease: string | null): void } | undefined;
   /** Why the last statement or the COMMIT failed, as the driver reported it. */
   commitError: unknown;
@@ -194,7 +194,7 @@ export class PgPipeline {
       return await sendAfter(this.#connection, this.#send, [...held, ...steps], given, prepared);
     } catch (error) {
       if (lacksAnswer(held)) this.#unanswered = { held, error: error as Error };
-      if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps.at(-1)?.prepared)?.exists) {
+      if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps[0]?.prepared)?.exists) {
         this.lostStatement = true;
         this.#scope.doom ??= error as Error; // the work may catch it
         stopPreparing(this.#scope.root as object);
@@ -208,8 +208,12 @@ export class PgPipeline {
     const text = markOwn(`${LAST_STATEMENT}, pg_catalog.pg_backend_pid() AS pid, ${own}`);
     const last: Step = { text, values, prepared: this.#prepared(text) };
     const before = this.atCommit?.before();
+    if (before)
+      await this.#send(markOwn(`SAVEPOINT trilha_last; ${before}`))
+        .catch(() => this.#send(markOwn('ROLLBACK TO trilha_last')))
+        .catch(ignore); // the last statement reports it
     try {
-      const result = await this.#run(before ? [{ text: markOwn(before) }, last] : [last], given);
+      const result = await this.#run([last], given);
       const [mark, xid, lease, , , pid, column] = last.row as Values;
       noteBackend(this.#connection, pid);
       const query = async (...call: unknown[]): Promise<Row[]> => ((await this.#send(...call)) as { rows: Row[] }).rows;
