@@ -338,7 +338,7 @@ export default {
     for (const key of keys('many', 4)) app.database.enqueue('acme', key);
     await until(async () => (await findings()).some(({ kind, count }) => kind === 'breaker_open' && count === 6));
     const [outage, ...others] = await findings();
-    assert.deepEqual([outage.actions.map(({ name }) => name), others], [['retry_lanes', 'probe'], []]);
+    assert.deepEqual([outage.actions.map(({ name }) => name), others], [['retry_lanes', 'discard_lanes', 'probe'], []]);
     assert.match(outage.headline, /shop keeps failing \(HANDLER_FAILED\): \S+ in /);
   },
 
