@@ -206,7 +206,7 @@ const cases = {
     await until(() => !page.url().includes('cause'));
     await reload('lanes?destination=fax');
     await page.route('**/discard', (route) => route.fulfill({ status: 429, headers: { 'Retry-After': '1' } }), { times: 1 });
-    for (const text of ['This discards 2 messages. Waiting behind, and held until you repeat this: 1 message.', 'This discards 1 message.']) {
+    for (const text of ['This discards 2 messages. Waiting behind, and not discarded with them: 1 message.', 'This discards 1 message.']) {
       await button(page, 'Discard all').click();
       await see(dialog, text);
       await confirm('Discard');

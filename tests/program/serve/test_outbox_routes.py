@@ -436,7 +436,7 @@ def test_a_schedule_is_listed_only_for_all_tenants() -> None:
         listed = server.get(BASE + "/delayed", token=server.issue("--tenant", "*")).json()["schedules"]
         assert listed == told(outbox, "outbox", "delayed", "--schedules") == [{
             "name": "nightly", "cron": "30 2 * * *", "time_zone": "UTC", "last_at": "2020-06-15T00:00:00Z", "last_message_id": None,
-            "next_at": "2100-01-01T00:00:00Z", "state": "scheduled"}]
+            "next_at": "2100-01-01T00:00:00Z", "state": "scheduled", "succeeded_at": None, "stuck_message_id": None}]
         assert "schedules" not in server.get(BASE + "/delayed", token=server.issue("--tenant", "acme")).json()
 
 
