@@ -1809,8 +1809,8 @@ BEGIN
                 WHEN NOT pg_catalog.has_function_privilege('{{p}}outbox_save(pg_catalog.text, pg_catalog.text, '
                     'pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, pg_catalog.text, '
                     'pg_catalog.uuid, pg_catalog.uuid, pg_catalog.text, pg_catalog.uuid, pg_catalog.text, '
-                    'pg_catalog.timestamptz, pg_catalog.text[], bigint, pg_catalog.text, bigint)'::pg_catalog.regprocedure,
-                    'EXECUTE') THEN 'f f'
+                    'pg_catalog.timestamptz, pg_catalog.text[], bigint, pg_catalog.text, '
+                    'bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 'f f'
                 WHEN pg_catalog.has_function_privilege('{{p}}outbox_saved_lease(pg_catalog.text, pg_catalog.uuid, '
                     'pg_catalog.text, bigint)'::pg_catalog.regprocedure, 'EXECUTE') THEN 't t'
                 ELSE 'f t'

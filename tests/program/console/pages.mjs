@@ -221,7 +221,7 @@ const actions = {
   async a_schedule_shows_its_times_and_that_it_is_overdue(site, page) {
     const rows = (p, last, next) =>
       `INSERT INTO ${p}outbox_declared_schedule VALUES ('b', 'nightly', '30 2 * * *', 'UTC', 'due', '', ${last});
-      INSERT INTO ${p}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '${'0'.repeat(32)}', ${last}, ${next}, ${last}, NULL, NULL)`;
+      INSERT INTO ${p}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '${'0'.repeat(32)}', ${last}, ${next}, ${last}, NULL, NULL, NULL)`;
     site.sql(
       rows('billing.', "'2020-06-15 00:00Z'", "'2021-06-15 00:00Z'"),
       rows('billing_', 1592179200e6, 1623715200e6),

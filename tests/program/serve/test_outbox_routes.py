@@ -432,7 +432,7 @@ def test_a_schedule_is_listed_only_for_all_tenants() -> None:
         outbox = Outbox(server)
         past, future = ("'2020-06-15 00:00Z'", "'2100-01-01 00:00Z'") if KIND == "postgresql" else (1592179200 * 10**6, 4102444800 * 10**6)
         outbox.ask(f"INSERT INTO {{p}}outbox_declared_schedule VALUES ('b', 'nightly', '30 2 * * *', 'UTC', 'due', '', {past})")
-        outbox.ask(f"INSERT INTO {{p}}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '{'0' * 32}', {past}, {future}, {past}, NULL, NULL)")
+        outbox.ask(f"INSERT INTO {{p}}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '{'0' * 32}', {past}, {future}, {past}, NULL, NULL, NULL)")
         listed = server.get(BASE + "/delayed", token=server.issue("--tenant", "*")).json()["schedules"]
         assert listed == told(outbox, "outbox", "delayed", "--schedules") == [{
             "name": "nightly", "cron": "30 2 * * *", "time_zone": "UTC", "last_at": "2020-06-15T00:00:00Z", "last_message_id": None,

@@ -24,8 +24,7 @@ internal sealed class WatchedFacade(IRelationalDatabaseFacadeDependencies inner,
                 TenantCheck.Current?.Use(module, link.Context);
             if (!isSeen && link.Provider == ContextLink.Postgres)
                 return WatchedConnection.Of(inner.RelationalConnection, HandingOut);
-            if (link.Snapshot is { } snapshot)
-                Session.Completed(snapshot.BeginAsync(async: false, CancellationToken.None));
+            link.Snapshot?.Begin();
             return inner.RelationalConnection;
         }
     }

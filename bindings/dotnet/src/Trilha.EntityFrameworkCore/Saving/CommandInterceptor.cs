@@ -17,8 +17,7 @@ internal sealed partial class CommandInterceptor(ContextLink link) : LockInterce
             throw new InvalidOperationException(
                 "The handler has returned without awaiting this work, and its transaction rolls back."
             );
-        if (Link.Snapshot is { } snapshot)
-            Session.Completed(snapshot.BeginStatementAsync(async: false, CancellationToken.None));
+        Link.Snapshot?.AdmitStatement().Begin();
         Link.IsCreatingCommand = true;
         return result;
     }

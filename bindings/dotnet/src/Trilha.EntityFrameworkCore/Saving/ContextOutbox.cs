@@ -435,7 +435,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     }
 
     private Task BeginStatementAsync(bool async, CancellationToken cancellationToken) =>
-        Record?.Snapshot?.BeginStatementAsync(async, cancellationToken) ?? Task.CompletedTask;
+        Record?.Snapshot?.AdmitStatement().BeginAsync(async, cancellationToken) ?? Task.CompletedTask;
 
     private TransactionSpan? CurrentSpan()
     {

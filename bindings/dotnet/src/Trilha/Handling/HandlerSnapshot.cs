@@ -92,8 +92,12 @@ internal sealed class HandlerSnapshot(
         }
     }
 
-    /// <summary>The same, before a query, a save or an enqueue.</summary>
-    public Task BeginStatementAsync(bool async, CancellationToken cancellationToken)
+    /// <summary>The same, in a hook that has no asynchronous form.</summary>
+    /// <remarks>The thread pool replaces a thread that waits for a task. Synchronous reads of many handlers would starve it for seconds.</remarks>
+    public void Begin() => BeginAsync(async: true, CancellationToken.None).GetAwaiter().GetResult();
+
+    /// <summary>Call it before a query, a save or an enqueue, and then begin.</summary>
+    public HandlerSnapshot AdmitStatement()
     {
         // A loop that catches a conflict and reloads would never see a newer row.
         if (end is not null)
@@ -104,7 +108,7 @@ internal sealed class HandlerSnapshot(
         if (hasCommittedSeparately)
             RefuseUnlessNamed("goes on after a separate commit, which it would not see");
         GoOn();
-        return BeginAsync(async, cancellationToken);
+        return this;
     }
 
     /// <summary>Call it with a statement's final text.</summary>
@@ -119,7 +123,7 @@ internal sealed class HandlerSnapshot(
     {
         RefuseUnlessNamed($"uses {member}, whose SQL Trilha cannot see");
         GoOn();
-        Session.Completed(BeginAsync(async: false, CancellationToken.None));
+        Begin();
     }
 
     public void WritingSeparately() =>
