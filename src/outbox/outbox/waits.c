@@ -85,7 +85,7 @@ static trilha_wait_reason first_reason(const facts *f, const trilha_outbox_histo
   if (trilha_text_is(f->held, "ROUTE_REMOVED")) return TRILHA_WAIT_NO_HANDLER;
   if (trilha_text_is(f->state, "dead")) return TRILHA_WAIT_DEAD;
   if (!f->has_worker) return TRILHA_WAIT_NO_WORKER;
-  return f->held.data != NULL && !is_behind_breaker(f) ? TRILHA_WAIT_HELD : reason_of_head(f);
+  return f->held.size > 0 && !is_behind_breaker(f) ? TRILHA_WAIT_HELD : reason_of_head(f);
 }
 
 /* --- what depends on other lanes ---------------------------------------------------------------------------------- */

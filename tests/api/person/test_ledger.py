@@ -179,7 +179,8 @@ def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
         with unreachable_log(log) as worker:
             process = log.folder.start(*worker, "erp", stderr="worker.log", **log.env)
             try:
-                wait_until(lambda: "ERASURE_NOT_APPLIED" in log.run("outbox", "lanes", *BILLING, "--destination", "erp", "--json").out, "the worker holds the lanes")
+                lanes = ("outbox", "lanes", *BILLING, "--destination", "erp", "--json")
+                wait_until(lambda: "ERASURE_NOT_APPLIED" in log.run(*lanes).out, "the worker holds the lanes")
                 report = " ".join(log.run("doctor", status=1).out.split())
                 assert report.count("ERASURE_NOT_APPLIED") == 1 and "$ trilha subject reapply" in report, report
                 log.run("subject", "reapply")

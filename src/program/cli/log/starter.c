@@ -1,5 +1,5 @@
-/* cli/log/starter: the first files of a NestJS application. docs/guide/nestjs.md shows the module of --nestjs-outbox, and
- * docs/event-log/nestjs-bus.md that of --nestjs. */
+/* cli/log/starter: the first files of a NestJS application. docs/guide/nestjs.md shows the module of --nestjs-outbox,
+ * and docs/event-log/nestjs-bus.md that of --nestjs. */
 #include "cli/log/starter.h"
 
 #include <stdio.h>

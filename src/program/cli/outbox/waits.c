@@ -50,12 +50,14 @@ trilha_text trilha_cli_hold_of(trilha_wait_reason reason, trilha_text held) {
   if (reason == TRILHA_WAIT_NO_HANDLER) return trilha_text_is(held, "ROUTE_REMOVED") ? held : name;
   if (reason == TRILHA_WAIT_OUTAGE || reason == TRILHA_WAIT_TENANT_OUTAGE)
     return held.data != NULL ? held : TRILHA_TEXT("BREAKER_OPEN");
-  if (reason == TRILHA_WAIT_NONE || reason == TRILHA_WAIT_NO_WORKER) return (trilha_text){0};
-  return reason < TRILHA_WAIT_DEAD ? held : (trilha_text){0};
+  return reason != TRILHA_WAIT_NONE && reason < TRILHA_WAIT_DEAD ? held : (trilha_text){0};
 }
 
 void trilha_cli_waits_note(trilha_cli_waits *waits, trilha_wait_reason reason, trilha_text held) {
   if (reason == TRILHA_WAIT_TENANT_OUTAGE) reason = TRILHA_WAIT_OUTAGE;
+  /* Between a worker's single runs, the hold is what its next run will meet. */
+  if (reason == TRILHA_WAIT_NO_WORKER && held.size > 0)
+    reason = trilha_text_is(held, "BREAKER_OPEN") ? TRILHA_WAIT_OUTAGE : TRILHA_WAIT_HELD;
   for (unsigned i = 0; i < sizeof HINTS / sizeof HINTS[0]; i++) {
     if (HINTS[i].reason != reason || (HINTS[i].held != NULL && !trilha_text_is(held, HINTS[i].held))) continue;
     waits->hints |= 1U << i;
