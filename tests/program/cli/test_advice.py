@@ -171,8 +171,15 @@ def test_an_outage_without_tenants_is_logged_once_and_names_no_tenant():
     with failing(75, messages=0) as store:
         for number in range(9):
             enqueue(store, IDS[0][:-1] + str(number), str(number), tenant="default")
-        log = shell(store, f"{LAUNCHER} worker run -d erp --once --config 'my site.yaml' --exec sh -c 'exit 75'")
-        report = " ".join(follow(store, log, "status").split())
+        worker = f"{LAUNCHER} worker run -d erp --config 'my site.yaml'"
+        log = shell(store, f"{worker} --once --exec sh -c 'exit 75'")
+        # Without a worker, that would be the lanes' first reason.
+        shell(store, f"{worker} --exec sh -c 'exit 75' </dev/null >/dev/null 2>&1 & echo $! > worker.pid")
+        try:
+            shell(store, f"until {LAUNCHER} worker list --config 'my site.yaml' | grep -q erp; do sleep 0.1; done")
+            report = " ".join(follow(store, log, "status").split())
+        finally:
+            shell(store, "kill $(cat worker.pid)")
         assert log.count("erp keeps failing") == 1 and "9 messages wait until erp works again" in report, log + report
         assert not re.search("tenant|default", log + report), log + report
 
