@@ -1,6 +1,8 @@
 using System.Data.Common;
+using System.Diagnostics;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 
 namespace Trilha.Tests;
 
@@ -131,6 +133,56 @@ public class SnapshotTests
         Assert.Equal([SetStep], app.Events);
     }
 
+    [Fact]
+    public async Task A_diagnostic_observer_s_statement_is_not_undone()
+    {
+        await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
+        app.Handle = async call =>
+        {
+            var listener = (DiagnosticListener)call.Db.GetService<DiagnosticSource>();
+            using var subscription = listener.Subscribe(new SetsAtEvent(app, call.Db));
+            await Task.Delay(1100); // EF Core looks for new observers once a second
+            app.Events.Enqueue(
+                await call
+                    .Db.Database.SqlQuery<string>($"SELECT current_setting('app.step') AS \"Value\"")
+                    .SingleAsync()
+            );
+        };
+        await app.SendAsync(new Approved("a"));
+        app.Events.Clear();
+        await app.Tester.DeliverAsync();
+        Assert.Equal([SetStep, "kept"], app.Events);
+    }
+
+    [Fact]
+    public async Task An_asynchronous_query_keeps_no_thread_while_the_transaction_begins_again()
+    {
+        await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
+        app.Handle = async call =>
+        {
+            // This session gets its lock at the rollback, and the new beginning waits for it.
+            await using Npgsql.NpgsqlConnection other = new(app.Database.ConnectionString);
+            await other.OpenAsync();
+            var locking = other.ExecuteAsync("BEGIN; LOCK outbox_budget.inbox_message");
+            await app.UntilAsync(() =>
+                app.Database.Query(
+                    "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation'"
+                )
+                    is [_]
+            );
+            await Task.Yield();
+            var counting = call.Db.Reservations.CountAsync();
+            await locking;
+            await other.ExecuteAsync("COMMIT");
+            await counting;
+            call.Reserve();
+        };
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync();
+        Assert.Equal(["a"], app.Reservations);
+        Assert.Single(app.Calls);
+    }
+
     [Theory, EveryCase]
     public async Task Setting_up_the_context_leaves_the_snapshot_behind_an_outside_call(bool setsDataSource)
     {
@@ -256,6 +308,23 @@ public class SnapshotTests
     {
         connection.Execute(SetStep);
         app.Events.Enqueue(SetStep);
+    }
+
+    private sealed class SetsAtEvent(App app, DbContext db) : IObserver<KeyValuePair<string, object?>>
+    {
+        public void OnNext(KeyValuePair<string, object?> value)
+        {
+            if (
+                value.Key == RelationalEventId.CommandExecuting.Name
+                && value.Value is CommandEventData data
+                && data.Context == db
+            )
+                Set(app, data.Command.Connection!);
+        }
+
+        public void OnCompleted() { }
+
+        public void OnError(Exception error) { }
     }
 
     private sealed class SetsAtBegin(App app) : DbTransactionInterceptor

@@ -20,7 +20,7 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<DbDataReader> result,
         CancellationToken cancellationToken = default
-    ) => new(Check(command, result));
+    ) => CheckAsync(command, result, cancellationToken);
 
     public override InterceptionResult<int> NonQueryExecuting(
         DbCommand command,
@@ -33,7 +33,7 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<int> result,
         CancellationToken cancellationToken = default
-    ) => new(Check(command, result));
+    ) => CheckAsync(command, result, cancellationToken);
 
     public override InterceptionResult<object> ScalarExecuting(
         DbCommand command,
@@ -46,11 +46,21 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<object> result,
         CancellationToken cancellationToken = default
-    ) => new(Check(command, result));
+    ) => CheckAsync(command, result, cancellationToken);
 
     private InterceptionResult<T> Check<T>(DbCommand command, InterceptionResult<T> result)
     {
-        link.Snapshot?.Sending(command.CommandText);
+        link.Snapshot?.Sending(command.CommandText).Begin();
+        return result;
+    }
+
+    private async ValueTask<T> CheckAsync<T>(DbCommand command, T result, CancellationToken cancellationToken)
+    {
+        if (link.Snapshot is { } snapshot)
+            await snapshot
+                .Sending(command.CommandText)
+                .BeginAsync(async: true, cancellationToken)
+                .ConfigureAwait(false);
         return result;
     }
 

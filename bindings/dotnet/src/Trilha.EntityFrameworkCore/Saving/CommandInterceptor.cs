@@ -1,13 +1,20 @@
 using System.Data.Common;
+using System.Diagnostics;
 using System.Text.RegularExpressions;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 
 namespace Trilha;
 
 /// <summary>Runs before the application's command interceptors. Without any, it is the only one, by which <see cref="ReportRequest"/> knows that.</summary>
 internal sealed partial class CommandInterceptor(ContextLink link) : LockInterceptor(link)
 {
-    // This hook has no asynchronous form, but in any later one an interceptor may have sent a statement.
+    // Whether the application's code gets a command before this interceptor executes it, and so may send a statement of its own.
+    private bool IsObserved =>
+        Link.Context.GetService<IInterceptors>().Aggregate<IDbCommandInterceptor>() != this
+        || Link.Context.GetService<DiagnosticSource>() is not DiagnosticListener listener
+        || listener.IsEnabled();
+
     public override InterceptionResult<DbCommand> CommandCreating(
         CommandCorrelatedEventData eventData,
         InterceptionResult<DbCommand> result
@@ -17,7 +24,9 @@ internal sealed partial class CommandInterceptor(ContextLink link) : LockInterce
             throw new InvalidOperationException(
                 "The handler has returned without awaiting this work, and its transaction rolls back."
             );
-        Link.Snapshot?.AdmitStatement().Begin();
+        // This hook has no asynchronous form, so the snapshot begins here only if it must.
+        if (Link.Snapshot?.AdmitStatement() is { } snapshot && IsObserved)
+            snapshot.Begin();
         Link.IsCreatingCommand = true;
         return result;
     }

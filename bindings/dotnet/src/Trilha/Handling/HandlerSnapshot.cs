@@ -111,11 +111,12 @@ internal sealed class HandlerSnapshot(
         return this;
     }
 
-    /// <summary>Call it with a statement's final text.</summary>
-    public void Sending(string statement)
+    /// <summary>Call it with a statement's final text, and then begin.</summary>
+    public HandlerSnapshot Sending(string statement)
     {
         if (locks?.FindIn(statement) is { } found)
             RefuseUnlessNamed($"takes a lock ({found})");
+        return this;
     }
 
     /// <summary>The application takes the connection or the transaction through this member.</summary>
