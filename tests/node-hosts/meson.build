@@ -3,7 +3,7 @@ if get_option('tests')
   foreach hosts : ['oldest', 'newest']
     # The ambient libraries come last, since one patches TypeORM.
     foreach topic, names : {'clients' : 'clients,effects', 'results' : 'results', 'joining' : 'joining', 'application' : 'application,monitoring,ambient'} + (
-        hosts == 'newest' ? {'joining' : 'joining,newest', 'results' : 'typed,results,mikro-orm'} : {'joining' : 'joining,jest'})
+        hosts == 'newest' ? {'joining' : 'joining,newest', 'typed' : 'typed', 'results' : 'results,mikro-orm'} : {'joining' : 'joining,jest'})
       test('node-hosts-@0@-@1@'.format(hosts, topic), find_program('run'), args : [hosts, names, node_addon], protocol : 'tap',
         suite : ['processes', 'plain'], timeout : 600)
     endforeach

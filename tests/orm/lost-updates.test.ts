@@ -25,6 +25,7 @@ import { DataSource, type QueryRunner } from 'typeorm';
 import { PrismaClient } from '../generated/client.js';
 import { gate, ignore } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
+import { inThisPart } from './parts.js';
 
 type Level = InboxOptions['isolationLevel'];
 type Step = Partial<Record<'sql' | 'into' | 'duplicate' | 'if' | 'unless' | 'other' | 'separate' | 'enqueue', string>> &
@@ -121,9 +122,7 @@ async function attempt(library: Library, { messages, steps }: Case, level: Level
   return { calls, errors };
 }
 
-const [part, parts] = (process.env.TRILHA_TEST_PART ?? '1/1').split('/').map(Number);
-
-for (const [name, open] of Object.entries(LIBRARIES).filter((_, i) => i % parts === part - 1))
+for (const [name, open] of Object.entries(LIBRARIES).filter(inThisPart))
   describe(`handlers of ${name}`, { timeout: 300_000 }, () => {
     let library: Library, db: object;
 
@@ -285,7 +284,7 @@ function poolOf(t: TestContext): Pool {
   return pool;
 }
 
-if (part === parts)
+if (inThisPart())
   describe('the rule', { timeout: 120_000 }, () => {
     test('each statement of the table is refused for its lock, or else sent', async (t) => {
       const inbox = inboxOf(poolOf(t));

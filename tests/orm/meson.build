@@ -1,8 +1,8 @@
 # Read after bindings/node/meson.build, which defines the addon.
 if get_option('tests')
   foreach name : ['orm', 'adapters', 'joining', 'lost-updates', 'recipes', 'sqlite']
-    foreach suffix, part : parts[name == 'lost-updates' ? 2 : 1]
-      test(name == 'orm' ? 'node-orm' : 'node-orm-' + name + suffix, find_program('run'), args : [files(name + '.test.ts'), node_addon],
+    foreach suffix, part : parts[{'orm' : 2, 'lost-updates' : 2, 'sqlite' : 3}.get(name, 1)]
+      test((name == 'orm' ? 'node-orm' : 'node-orm-' + name) + suffix, find_program('run'), args : [files(name + '.test.ts'), node_addon],
         protocol : 'tap', suite : ['node', 'processes'], timeout : 720, env : part)
     endforeach
   endforeach

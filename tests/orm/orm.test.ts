@@ -18,6 +18,7 @@ import { OutboxModule } from 'trilha/outbox/nestjs';
 import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox } from 'trilha/testing';
 import { describeFailedTransactions } from './failed-transactions.js';
 import { LIBRARIES, type Library, knowsOwn, quietPool } from './libraries.js';
+import { inThisPart, testOnce } from './parts.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
 
 const SECRET = 'cpf-529.982.247-25';
@@ -84,7 +85,7 @@ after(async () => {
   await admin.end();
 });
 
-describeFailedTransactions(outbox, () => ({ url, pool }));
+if (inThisPart()) describeFailedTransactions(outbox, () => ({ url, pool }));
 
 /** `run` gives its work a transaction of one driver. */
 async function delaysReplacesAndCancels(
@@ -118,7 +119,7 @@ async function delaysReplacesAndCancels(
   assert.equal(await waiting(), 0);
 }
 
-for (const [name, open] of Object.entries(LIBRARIES))
+for (const [name, open] of Object.entries(LIBRARIES).filter(inThisPart))
   describe(name, () => {
     let lib: Library;
     before(async () => void (lib = await open(url)));
@@ -439,7 +440,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
     });
   });
 
-for (const [name, open] of Object.entries(QUERY_LIBRARIES))
+for (const [name, open] of Object.entries(QUERY_LIBRARIES).filter(inThisPart))
   test(`${name} enqueues, accepts and confirms in its own transaction through a query function`, async (t) => {
     const lib = await open(url);
     t.after(() => lib.close());
@@ -499,7 +500,7 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
     assert.deepEqual([await stored(key), await count('shop.outbox_message WHERE tenant_id', key)], [[2, 2], 1]);
   });
 
-test("a sender's id that is no UUID is stored as its UUID version 5", async () => {
+testOnce("a sender's id that is no UUID is stored as its UUID version 5", async () => {
   const inbox = new Inbox(pool, { schema: 'shop', consumer: 'webhook' });
   await inbox.process({ message_id: 'evt_1NG8Du', body: '{}' }, ignore);
   assert.equal(
@@ -509,7 +510,7 @@ test("a sender's id that is no UUID is stored as its UUID version 5", async () =
   await assert.rejects(inbox.process({ message_id: '', body: '{}' }, ignore), /needs a message_id/);
 });
 
-test("a test's bus on SQLite relays the outbox that the ORM writes to, or logs that it cannot", async () => {
+testOnce("a test's bus on SQLite relays the outbox that the ORM writes to, or logs that it cannot", async () => {
   const logged: string[] = [],
     times: string[] = [];
   async function place(options: TestBusOptions): Promise<void> {
@@ -535,7 +536,7 @@ test("a test's bus on SQLite relays the outbox that the ORM writes to, or logs t
   assert.deepEqual([times.length, logged.includes('outbox.database_differs')], [1, true]);
 });
 
-test("a test advances the time of delayed messages, and a due time is read on the test's clock", async () => {
+testOnce("a test advances the time of delayed messages, and a due time is read on the test's clock", async () => {
   const HOUR = 3_600_000;
   const got: [string, number][] = [];
   const mail = (envelope: OutboxEnvelope) => got.push([envelope.aggregate_key, Date.parse(envelope.occurred_at)]);
@@ -570,7 +571,7 @@ test("a test advances the time of delayed messages, and a due time is read on th
   }
 });
 
-test('a pg Client outside a transaction is refused, and a missing outbox is named', async (t) => {
+testOnce('a pg Client outside a transaction is refused, and a missing outbox is named', async (t) => {
   const client = new Client(url);
   await client.connect();
   t.after(() => client.end());
@@ -586,7 +587,7 @@ test('a pg Client outside a transaction is refused, and a missing outbox is name
   assert.deepEqual(await stored('alone'), [0, 0]);
 });
 
-test("MikroORM's schema update drops Trilha's tables, unless it ignores their schemas", async (t) => {
+testOnce("MikroORM's schema update drops Trilha's tables, unless it ignores their schemas", async (t) => {
   for (const ignoreSchema of [[], ['core', 'shop']]) {
     const discovery = { warnWhenNoEntities: false };
     const orm = await MikroORM.init({ clientUrl: url, entities: [], discovery, schemaGenerator: { ignoreSchema } });
@@ -595,7 +596,7 @@ test("MikroORM's schema update drops Trilha's tables, unless it ignores their sc
   }
 });
 
-test('the example prints what its README says, and its colonies run as separate services', async (t) => {
+testOnce('the example prints what its README says, and its colonies run as separate services', async (t) => {
   const env = { ...process.env, DATABASE_URL: await freshDatabase() };
   const { stdout } = await promisify(execFile)(process.execPath, ['dist/src/main.js'], { env });
   assert.equal(stdout, /```text\n([^]*?)```/.exec(readFileSync('README.md', 'utf8'))?.[1]);

@@ -1,4 +1,4 @@
-// The outbox and the inbox with the real ORMs on one SQLite file, which the bus shares. orm.test.ts imports it.
+// The outbox and the inbox with the real ORMs on one SQLite file, which the bus shares.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -15,6 +15,7 @@ import { Inbox, Outbox, type OutboxMessage, OutboxModule, afterCommit, transacti
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
 import type { DataSource, QueryRunner } from 'typeorm';
 import { testJoining } from './joining.js';
+import { inThisPart, testOnce } from './parts.js';
 import {
   SQLITE_LIBRARIES,
   SQLITE_QUERY_LIBRARIES,
@@ -103,7 +104,7 @@ async function enqueuesAndDelays(outbox: Outbox, file: string, run: Run, insert:
   );
 }
 
-test('SQLite: a transaction of a synchronous driver compiles its enqueue once, also after a refusal', async (t) => {
+testOnce('SQLite: a transaction of a synchronous driver compiles its enqueue once, also after a refusal', async (t) => {
   const { file, bus, outbox } = await openShop();
   const db = connect(file);
   const prepare = t.mock.method(db, 'prepare');
@@ -119,7 +120,7 @@ test('SQLite: a transaction of a synchronous driver compiles its enqueue once, a
   assert.deepEqual(stored(file, 'a'), [0, 3]);
 });
 
-for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
+for (const [name, open] of Object.entries(SQLITE_LIBRARIES).filter(inThisPart))
   describe(`SQLite: ${name}`, { skip: lacksDriver(name) }, () => {
     let lib: SqliteLibrary, file: string, bus: EventBus, outbox: Outbox;
     before(async () => {
@@ -405,7 +406,7 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
       });
   });
 
-for (const [name, open] of Object.entries(SQLITE_QUERY_LIBRARIES))
+for (const [name, open] of Object.entries(SQLITE_QUERY_LIBRARIES).filter(inThisPart))
   test(`SQLite: ${name} enqueues and accepts through the same query function as on PostgreSQL`, async (t) => {
     const { file, bus, outbox } = await openShop();
     const lib = open(file);

@@ -2,9 +2,11 @@
 if get_option('tests') and get_option('b_sanitize') == 'none'
   foreach store : stores_of_tests
     foreach topic : ['deployment', 'beside', 'rollback']
-      test('release-rolling-' + topic + '-' + store, python,
-        args : [files('../test_rolling.py'), store, exe_trilha, release_application, cc.cmd_array()[-1], topic],
-        depends : node_addon, protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
+      foreach suffix, part : parts[topic == 'rollback' and store == 'postgresql' ? 2 : 1]
+        test('release-rolling-' + topic + '-' + store + suffix, python, env : part,
+          args : [files('../test_rolling.py'), store, exe_trilha, release_application, cc.cmd_array()[-1], topic],
+          depends : node_addon, protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
+      endforeach
     endforeach
   endforeach
   test('release-nestjs-handlers', python, args : [files('../test_handlers.py'), meson.project_build_root(), 'nestjs'],
