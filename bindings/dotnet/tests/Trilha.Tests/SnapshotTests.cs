@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
 
@@ -30,6 +31,7 @@ public class SnapshotTests
     {
         TransactionInterceptor,
         CommandInterceptor,
+        LoggingCallback,
         ConnectionOfMiddleware,
     }
 
@@ -112,6 +114,16 @@ public class SnapshotTests
         await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
         if (hook == Hook.ConnectionOfMiddleware)
             (app.Budget, app.Level) = (t => t.Use<KeepsConnection>(), System.Data.IsolationLevel.RepeatableRead);
+        else if (hook == Hook.LoggingCallback)
+            app.Options = options =>
+                options.LogTo(
+                    (id, _) => id == RelationalEventId.CommandExecuting,
+                    data =>
+                    {
+                        if (((CommandEventData)data).Command is var command && command.CommandText.Contains("app.step"))
+                            Set(app, command.Connection!);
+                    }
+                );
         else
             app.Options = options =>
                 options.AddInterceptors(
@@ -122,9 +134,12 @@ public class SnapshotTests
             if (KeepsConnection.Kept.Value is { } kept)
                 Set(app, kept);
             await Task.Yield();
-            await call.Db.Database.ExecuteSqlAsync(
-                $"INSERT INTO reservations (note) VALUES (current_setting('app.step'))"
-            );
+            if (hook == Hook.LoggingCallback)
+                call.Db.Add(new Reservation { Note = await ReadStepAsync(call.Db) });
+            else
+                await call.Db.Database.ExecuteSqlAsync(
+                    $"INSERT INTO reservations (note) VALUES (current_setting('app.step'))"
+                );
         };
         await app.SendAsync(new Approved("a"));
         app.Events.Clear();
@@ -142,11 +157,7 @@ public class SnapshotTests
             var listener = (DiagnosticListener)call.Db.GetService<DiagnosticSource>();
             using var subscription = listener.Subscribe(new SetsAtEvent(app, call.Db));
             await Task.Delay(1100); // EF Core looks for new observers once a second
-            app.Events.Enqueue(
-                await call
-                    .Db.Database.SqlQuery<string>($"SELECT current_setting('app.step') AS \"Value\"")
-                    .SingleAsync()
-            );
+            app.Events.Enqueue(await ReadStepAsync(call.Db));
         };
         await app.SendAsync(new Approved("a"));
         app.Events.Clear();
@@ -181,6 +192,49 @@ public class SnapshotTests
         await app.Tester.DeliverAsync();
         Assert.Equal(["a"], app.Reservations);
         Assert.Single(app.Calls);
+    }
+
+    [Fact]
+    public async Task A_handler_goes_on_after_it_has_cancelled_its_first_query()
+    {
+        await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
+        app.Handle = async call =>
+        {
+            await Task.Yield();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+                call.Db.Reservations.CountAsync(new CancellationToken(canceled: true))
+            );
+            call.Reserve();
+        };
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync();
+        Assert.Equal(["a"], app.Reservations);
+        Assert.Single(app.Calls);
+    }
+
+    [Fact]
+    public async Task A_write_on_the_transaction_stays_after_a_first_query_whose_parameter_failed()
+    {
+        await using App app = new(Store.Postgres)
+        {
+            Register = services => services.AddTrilhaTesting(),
+            Level = System.Data.IsolationLevel.RepeatableRead,
+        };
+        app.Handle = async call =>
+        {
+            await Task.Yield();
+            await Assert.ThrowsAnyAsync<Exception>(() =>
+                call
+                    .Db.Database.SqlQueryRaw<int>("SELECT {0}", new Microsoft.Data.Sqlite.SqliteParameter("foreign", 1))
+                    .ToListAsync()
+            );
+            var transaction = call.Db.Database.CurrentTransaction!.GetDbTransaction();
+            await transaction.Connection!.ExecuteAsync("INSERT INTO reservations (note) VALUES ('a')");
+            await call.Db.Reservations.CountAsync();
+        };
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync();
+        Assert.Equal(["a"], app.Reservations);
     }
 
     [Theory, EveryCase]
@@ -303,6 +357,9 @@ public class SnapshotTests
         await app.DeliveredAsync();
         Assert.Equal((3, 3), (app.Calls.Count, (await AuditTests.Query(app)).Count));
     }
+
+    private static Task<string> ReadStepAsync(DbContext db) =>
+        db.Database.SqlQuery<string>($"SELECT current_setting('app.step') AS \"Value\"").SingleAsync();
 
     private static void Set(App app, DbConnection connection)
     {

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -20,7 +21,7 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<DbDataReader> result,
         CancellationToken cancellationToken = default
-    ) => CheckAsync(command, result, cancellationToken);
+    ) => CheckAsync(command, result);
 
     public override InterceptionResult<int> NonQueryExecuting(
         DbCommand command,
@@ -33,7 +34,7 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<int> result,
         CancellationToken cancellationToken = default
-    ) => CheckAsync(command, result, cancellationToken);
+    ) => CheckAsync(command, result);
 
     public override InterceptionResult<object> ScalarExecuting(
         DbCommand command,
@@ -46,7 +47,15 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         CommandEventData eventData,
         InterceptionResult<object> result,
         CancellationToken cancellationToken = default
-    ) => CheckAsync(command, result, cancellationToken);
+    ) => CheckAsync(command, result);
+
+    protected void RefuseIfStopped()
+    {
+        if (link.IsStopped)
+            throw new InvalidOperationException(
+                "The handler has returned without awaiting this work, and its transaction rolls back."
+            );
+    }
 
     private InterceptionResult<T> Check<T>(DbCommand command, InterceptionResult<T> result)
     {
@@ -54,13 +63,14 @@ internal class LockInterceptor(ContextLink link) : DbCommandInterceptor
         return result;
     }
 
-    private async ValueTask<T> CheckAsync<T>(DbCommand command, T result, CancellationToken cancellationToken)
+    private async ValueTask<T> CheckAsync<T>(DbCommand command, T result)
     {
-        if (link.Snapshot is { } snapshot)
-            await snapshot
-                .Sending(command.CommandText)
-                .BeginAsync(async: true, cancellationToken)
-                .ConfigureAwait(false);
+        if (link.Snapshot?.Sending(command.CommandText).BeginAsync() is not { IsCompletedSuccessfully: false } begin)
+            return result;
+        // The context must count as busy, in case the handler returns without awaiting this.
+        using (link.Context.GetService<IConcurrencyDetector>().EnterCriticalSection())
+            await begin.ConfigureAwait(false);
+        RefuseIfStopped();
         return result;
     }
 

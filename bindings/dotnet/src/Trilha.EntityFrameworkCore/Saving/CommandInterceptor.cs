@@ -12,6 +12,7 @@ internal sealed partial class CommandInterceptor(ContextLink link) : LockInterce
     // Whether the application's code gets a command before this interceptor executes it, and so may send a statement of its own.
     private bool IsObserved =>
         Link.Context.GetService<IInterceptors>().Aggregate<IDbCommandInterceptor>() != this
+        || Link.Options.FindExtension<CoreOptionsExtension>()?.DbContextLogger is not null
         || Link.Context.GetService<DiagnosticSource>() is not DiagnosticListener listener
         || listener.IsEnabled();
 
@@ -20,10 +21,7 @@ internal sealed partial class CommandInterceptor(ContextLink link) : LockInterce
         InterceptionResult<DbCommand> result
     )
     {
-        if (Link.IsStopped)
-            throw new InvalidOperationException(
-                "The handler has returned without awaiting this work, and its transaction rolls back."
-            );
+        RefuseIfStopped();
         // This hook has no asynchronous form, so the snapshot begins here only if it must.
         if (Link.Snapshot?.AdmitStatement() is { } snapshot && IsObserved)
             snapshot.Begin();

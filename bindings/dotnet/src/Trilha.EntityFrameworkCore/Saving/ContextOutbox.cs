@@ -79,7 +79,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         SaveBatch? batch = null;
         try
         {
-            await BeginStatementAsync(async, cancellationToken).ConfigureAwait(false);
+            await BeginStatementAsync(async).ConfigureAwait(false);
             await Pending.Undo.ReadResetRowsAsync(async, cancellationToken).ConfigureAwait(false);
             var collected = Pending.Collect(entries);
             if (collected.Events is [var raised, ..] && (Record?.IsAdopted ?? AmbientTransaction is not null))
@@ -417,7 +417,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             );
         }
         CheckWrite();
-        await BeginStatementAsync(async: true, cancellationToken).ConfigureAwait(false);
+        await BeginStatementAsync(async: true).ConfigureAwait(false);
         await Connection!.OpenAsync(cancellationToken).ConfigureAwait(false);
         try
         {
@@ -434,8 +434,8 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         }
     }
 
-    private Task BeginStatementAsync(bool async, CancellationToken cancellationToken) =>
-        Record?.Snapshot?.AdmitStatement().BeginAsync(async, cancellationToken) ?? Task.CompletedTask;
+    private Task BeginStatementAsync(bool async) =>
+        Record?.Snapshot?.AdmitStatement().BeginAsync(async) ?? Task.CompletedTask;
 
     private TransactionSpan? CurrentSpan()
     {

@@ -41,7 +41,7 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
         {
             if (level != IsolationLevel.Unspecified && Strictness(level) == 0)
                 snapshot.RefuseUnlessNamed($"calls BeginTransaction({level}), which would join its snapshot");
-            await snapshot.BeginAsync(async, cancellationToken).ConfigureAwait(false);
+            await snapshot.BeginAsync(async).ConfigureAwait(false);
         }
         if (outbox is null)
             return new(outer, null);

@@ -68,6 +68,7 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
         {
             if (!link.IsCreatingCommand)
                 Record.Snapshot?.HandingOut("GetDbTransaction()");
+            link.IsCreatingCommand = false; // EF Core takes it once, and no hook follows if a parameter then fails
             return Record.Transaction;
         }
     }
@@ -162,8 +163,7 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
 
     public override void CreateSavepoint(string name)
     {
-        if (Record.Snapshot is { } snapshot)
-            Session.Completed(snapshot.BeginAsync(async: false, CancellationToken.None));
+        Record.Snapshot?.Begin();
         base.CreateSavepoint(name);
         RecordOutsideSave?.SavepointCreated(name);
     }
@@ -171,7 +171,7 @@ internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure
     public override async Task CreateSavepointAsync(string name, CancellationToken cancellationToken = default)
     {
         if (Record.Snapshot is { } snapshot)
-            await snapshot.BeginAsync(async: true, cancellationToken).ConfigureAwait(false);
+            await snapshot.BeginAsync().ConfigureAwait(false);
         await base.CreateSavepointAsync(name, cancellationToken).ConfigureAwait(false);
         RecordOutsideSave?.SavepointCreated(name);
     }

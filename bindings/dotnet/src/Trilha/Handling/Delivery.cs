@@ -399,9 +399,9 @@ internal sealed class Delivery(
         return outcome;
     }
 
-    private async Task<bool> BeginAgainAsync(bool async, CancellationToken token)
+    private async Task<bool> BeginAgainAsync(bool async)
     {
-        var session = transaction!.Session(async, token);
+        var session = transaction!.Session(async, CancellationToken.None);
         var isSame = await Inbox.BeginAgainAsync(session).ConfigureAwait(false);
         foreach (var (inbox, consumer, outcome) in claims)
             isSame =

@@ -35,7 +35,7 @@ internal sealed class HandlerSnapshot(
     private Exception? end;
 
     /// <summary>Rolls back, and repeats the inbox's statements. It returns false if their outcome has changed. Null if there were none, or the transaction may hold more.</summary>
-    public Func<bool, CancellationToken, Task<bool>>? BeginAgain { get; init; }
+    public Func<bool, Task<bool>>? BeginAgain { get; init; }
 
     /// <summary>Whether the inbox's row came first, and so has taken a snapshot.</summary>
     public bool FollowsInboxRow { get; init; }
@@ -71,7 +71,8 @@ internal sealed class HandlerSnapshot(
     }
 
     /// <summary>Call it before anything of the application's can reach the connection, even a savepoint or an interceptor.</summary>
-    public async Task BeginAsync(bool async, CancellationToken cancellationToken)
+    /// <remarks>It takes no token, because a handler may go on after it has cancelled a statement.</remarks>
+    public async Task BeginAsync(bool async = true)
     {
         if (hasBegun)
             return;
@@ -80,7 +81,7 @@ internal sealed class HandlerSnapshot(
             return;
         try
         {
-            if (await BeginAgain(async, cancellationToken).ConfigureAwait(false))
+            if (await BeginAgain(async).ConfigureAwait(false))
                 return;
             MayLackRow = true;
             throw new DBConcurrencyException("Another call has handled the message meanwhile.");
@@ -94,7 +95,7 @@ internal sealed class HandlerSnapshot(
 
     /// <summary>The same, in a hook that has no asynchronous form.</summary>
     /// <remarks>The thread pool replaces a thread that waits for a task. Synchronous reads of many handlers would starve it for seconds.</remarks>
-    public void Begin() => BeginAsync(async: true, CancellationToken.None).GetAwaiter().GetResult();
+    public void Begin() => BeginAsync().GetAwaiter().GetResult();
 
     /// <summary>Call it before a query, a save or an enqueue, and then begin.</summary>
     public HandlerSnapshot AdmitStatement()
