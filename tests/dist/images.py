@@ -83,7 +83,7 @@ class Image:
             (self.root / link).symlink_to(f"usr/{link}")
         self.variables["HOME"] = "/home"
         if name.startswith("node:"):
-            debian.extract("trixie", "amd64", C_RUNTIME, self.root)
+            debian.extract("trixie", "amd64", [*C_RUNTIME, "libatomic1"], self.root)
             self.add_node()
             return
         debian.extract("trixie", "amd64", [*C_RUNTIME, "libicu76", "libssl3t64", "libzstd1", "zlib1g"], self.root)

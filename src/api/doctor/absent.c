@@ -25,9 +25,10 @@ static void report_unnamed(trilha_doctor *d) {
   const char *nearby = d->options->nearby_store;
   trilha_doctor_fix_configured(d, d->options->quick ? "status" : "doctor");
   trilha_doctor_fix_option(d, "store", trilha_text_of(nearby == NULL ? "URL" : nearby));
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "no database was checked. Name your database with --store, by its URL or connection string",
-                       "nenhum banco foi verificado. Indique o seu banco com --store, pela URL ou string de conexão");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "no database was checked. Name your database with --store or TRILHA_STORE, by its URL or connection string",
+      "nenhum banco foi verificado. Indique o seu banco com --store ou TRILHA_STORE, pela URL ou string de conexão");
 }
 
 static void report_empty(trilha_doctor *d, const trilha_error *error) {

@@ -224,12 +224,13 @@ static void report_unhandled(const survey *s, const group *g) {
                          "mensagens",
                          TEXT_ARGUMENTS(g->message_type), TEXT_ARGUMENTS(g->destination));
   else
-    trilha_doctor_report(d, level,
-                         "no handler takes the messages to %.*s (%.*s). Bring its handler or worker back, or discard "
-                         "the messages",
-                         "nenhum handler aceita as mensagens para %.*s (%.*s). Traga de volta seu handler ou worker, "
-                         "ou descarte as mensagens",
-                         TEXT_ARGUMENTS(g->destination), TEXT_ARGUMENTS(g->code));
+    trilha_doctor_report(
+        d, level,
+        "no handler takes the messages to %.*s (%.*s). If you renamed its handler, give the new one "
+        "this former name. Otherwise bring the handler or worker back, or discard the messages",
+        "nenhum handler aceita as mensagens para %.*s (%.*s). Se você renomeou o handler, informe "
+        "este nome antigo no novo. Senão, traga de volta o handler ou worker, ou descarte as mensagens",
+        TEXT_ARGUMENTS(g->destination), TEXT_ARGUMENTS(g->code));
 }
 
 /* No wait ends it, so it is a problem at once. */

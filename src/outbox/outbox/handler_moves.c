@@ -287,7 +287,11 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
   if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) &&
       !trilha_move_has(move, item->lineage))
     move = NULL; /* another handler has left that destination */
-  if (move != NULL && trilha_move_step_named(move, former) != NULL) {
+  const bool runs_beside = item->role == TRILHA_ROLE_HANDLER && count_known(m, type, item->name) > 0 &&
+                           trilha_route_is_installed(m->history, type, item->name) &&
+                           trilha_route_is_installed(m->history, type, former) &&
+                           (move == NULL || trilha_move_step_named(move, item->name) == NULL);
+  if (!runs_beside && move != NULL && trilha_move_step_named(move, former) != NULL) {
     const trilha_move_step *own = trilha_move_step_named(move, item->name), *from = move->steps;
     while (!trilha_text_equal(from->name, former)) from = from->next;
     m->moves[item - m->items] = move;
@@ -301,8 +305,10 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
   if (item->role != TRILHA_ROLE_HANDLER || !trilha_route_is_installed(m->history, type, former)) return TRILHA_OK;
   return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                           "'%.*s' already gets %.*s beside '%.*s', so it cannot be that handler's new name. Choose an "
-                          "unused name, or retire '%.*s'",
-                          TRILHA_SHOWN(item->name), TRILHA_SHOWN(type), TRILHA_SHOWN(former), TRILHA_SHOWN(former));
+                          "unused name, or retire '%.*s'. If both names are one handler, first discard the messages "
+                          "at '%.*s' that it has already handled, or they run twice",
+                          TRILHA_SHOWN(item->name), TRILHA_SHOWN(type), TRILHA_SHOWN(former), TRILHA_SHOWN(former),
+                          TRILHA_SHOWN(former));
 }
 
 /* --- refusals ----------------------------------------------------------------------------------------------------- */
@@ -354,10 +360,10 @@ static trilha_status refuse_without_line(const matching *m, const trilha_declare
   const char *gap = strstr(line, "{}");
   return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
                           "%.*s got %.*s as '%.*s', and is now '%.*s'. It would miss the waiting messages, or get new "
-                          "ones twice. %s Otherwise name its former name: %.*s%.*s%s",
+                          "ones twice. If you renamed it, give its former name: %.*s%.*s%s. %s",
                           TRILHA_SHOWN(place), TRILHA_SHOWN(item->type_pattern), TRILHA_SHOWN(former),
-                          TRILHA_SHOWN(item->name), other_way, (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)),
-                          line, TRILHA_SHOWN(former), gap != NULL ? gap + 2 : "");
+                          TRILHA_SHOWN(item->name), (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)), line,
+                          TRILHA_SHOWN(former), gap != NULL ? gap + 2 : "", other_way);
 }
 
 /* The first sign of a move without its line: the item's class had another name, which has now lost a class. */
@@ -374,7 +380,7 @@ static trilha_status refuse_unnamed_rename(const matching *m, const trilha_decla
          (is_alone(item) ? other->role == TRILHA_ROLE_OTHER : trilha_text_equal(other->place, item->place))))
       return TRILHA_OK;
   return refuse_without_line(m, item, item->place, former,
-                             "If that was another application's handler, give this one's class another name.");
+                             "If that was another application's handler, give this one's class another name");
 }
 
 static bool has_moved_on(const matching *m, const trilha_known_handler *known) {
@@ -387,7 +393,15 @@ static bool has_moved_on(const matching *m, const trilha_known_handler *known) {
   return false;
 }
 
-/* The second sign: a name gains a handler of the type, which loses the route of one that neither moves nor retires. */
+/* A handler's place is Class.method. */
+static bool has_class_of(const trilha_declared *item, const trilha_known_handler *known) {
+  const char *dot = item->role == TRILHA_ROLE_HANDLER ? trilha_text_find(item->place, '.') : NULL;
+  const size_t size = dot != NULL ? (size_t)(dot - item->place.data) + 1 : 0;
+  return size > 0 && known->place.size >= size && memcmp(known->place.data, item->place.data, size) == 0;
+}
+
+/* The second sign: a name gains a handler of the type, and the build lacks one that neither moves nor retires. That
+ * one's route is leaving, or it was a method of the same class. */
 static trilha_status refuse_swapped_route(const matching *m, const trilha_declared *item) {
   const trilha_known_handler *lost = NULL;
   if (item->place.size == 0 || was_declared(m, item, item->name) ||
@@ -396,13 +410,15 @@ static trilha_status refuse_swapped_route(const matching *m, const trilha_declar
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next) {
     if (!k->is_latest || k->is_retired || !trilha_text_equal(k->type_pattern, item->type_pattern)) continue;
     const trilha_past_route *route = trilha_past_route_of(m->history, k->type_pattern, k->name);
-    if (route != NULL && route->is_leaving && count_declared(m, k->type_pattern, k->name) == 0 && !has_moved_on(m, k))
+    if (route != NULL && (route->is_leaving || (route->is_installed && has_class_of(item, k))) &&
+        count_declared(m, k->type_pattern, k->name) == 0 && !has_moved_on(m, k))
       lost = k;
   }
   return lost == NULL ? TRILHA_OK
                       : refuse_without_line(m, item, lost->place, lost->name,
-                                            "If this is a new handler, keep the old one as retired, or discard its "
-                                            "messages once its last replica has ended.");
+                                            "If this is a new handler, keep the old one as retired, or remove its "
+                                            "route and discard its messages once its last replica has ended. If that "
+                                            "was another application's handler, give this one's class another name");
 }
 
 /* Two handlers would share inbox rows, and each would skip what the other has done. */

@@ -332,6 +332,31 @@ static void a_rename_is_refused_after_a_process_that_only_enqueued(void **state)
   end(&w);
 }
 
+static void a_rename_together_with_its_method_is_refused(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.bill", )));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.charge", )), "HANDLER_RENAMED", "formerly: 'a'"));
+  assert_true(routes_are(&w, "a"));
+  start(&w, "2", BUILD(ITEM(HANDLER, "c", "AB.bill", )));
+  start(&w, "3", BUILD(ITEM(RETIRED, "a", "A.bill", ), ITEM(HANDLER, "b", "A.charge", )));
+  assert_true(routes_are(&w, "a b c"));
+  end(&w);
+}
+
+static void a_name_that_runs_beside_a_renamed_handler_cannot_succeed_it(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  stop(&w, "1");
+  const trilha_declared_result renamed = start(&w, "2", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))));
+  let_starts_expire(&w);
+  beat(&w, "2", &renamed, false);
+  stop(&w, "2");
+  start(&w, "3", BUILD(ITEM(HANDLER, "c", "C.on", )));
+  assert_true(routes_are(&w, "b c"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "c", "C.on", FORMERLY("b"))), "HANDLER_NAME_TAKEN", "or they run twice"));
+  end(&w);
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
@@ -356,6 +381,8 @@ int main(void) {
       TEST(an_outbox_that_is_newer_than_a_listeners_move_allows_its_rollback),
       TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
       TEST(a_rename_is_refused_after_a_process_that_only_enqueued),
+      TEST(a_rename_together_with_its_method_is_refused),
+      TEST(a_name_that_runs_beside_a_renamed_handler_cannot_succeed_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,7 +56,7 @@ static void a_move_needs_its_line_also_if_another_process_runs_the_former_destin
   const trilha_declared billing = ITEM(OTHER, PLACED, "a", "Billing", );
   end_build(w, start_without_mail(w), NULL);
   DECLARE(w, BILLING, MAIL);
-  assert_needs_line(w, billing, (trilha_declared)LISTENER("z", "Shop.SendMail"), "name its former name");
+  assert_needs_line(w, billing, (trilha_declared)LISTENER("z", "Shop.SendMail"), "give its former name");
   DECLARE(w, billing, ITEM(OTHER, PLACED, "a", "Shop.SendMail", ), LISTENER("z", "Shop.SendMail"));
 }
 
