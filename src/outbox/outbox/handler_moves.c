@@ -414,11 +414,13 @@ static trilha_status refuse_swapped_route(const matching *m, const trilha_declar
         count_declared(m, k->type_pattern, k->name) == 0 && !has_moved_on(m, k))
       lost = k;
   }
-  return lost == NULL ? TRILHA_OK
-                      : refuse_without_line(m, item, lost->place, lost->name,
-                                            "If this is a new handler, keep the old one as retired, or remove its "
-                                            "route and discard its messages once its last replica has ended. If that "
-                                            "was another application's handler, give this one's class another name");
+  if (lost == NULL) return TRILHA_OK;
+  return refuse_without_line(
+      m, item, lost->place, lost->name,
+      trilha_past_route_of(m->history, lost->type_pattern, lost->name)->is_leaving
+          ? "If this is a new handler, keep the old one as retired, or discard its messages once its last replica has "
+            "ended"
+          : "If this is a new handler, keep the old one as retired, or put the new one in a class with another name");
 }
 
 /* Two handlers would share inbox rows, and each would skip what the other has done. */

@@ -162,12 +162,13 @@ const trilha_cli_verb trilha_cli_verb_status =
   {.name = "status",
    .summary = {"the whole installation on one screen", "toda a instalação em uma tela"},
    .explains = {"Shows the end of the log, each colony's lag and dead letters, each destination's backlog and lanes, "
-                "and what is stuck. The worst rows come first; --json has all of them. The exit status is 4 if the log "
-                "cannot be opened, and otherwise 0: use 'trilha doctor' in scripts.",
+                "and what is stuck. BACKLOG counts messages, and the last five columns count lanes. The worst rows "
+                "come first; --json has all of them. The exit status is 4 if the log cannot be opened, and otherwise "
+                "0: use 'trilha doctor' in scripts.",
                 "Mostra o fim do log, o atraso e as dead letters de cada colônia, o backlog e as faixas de "
-                "cada destino, e o que está travado. As piores linhas vêm primeiro; --json traz todas. O "
-                "código de saída é 4 se o log não puder ser aberto, e 0 nos demais casos: use 'trilha "
-                "doctor' em scripts."},
+                "cada destino, e o que está travado. A_ENTREGAR conta mensagens, e as cinco últimas colunas "
+                "contam faixas. As piores linhas vêm primeiro; --json traz todas. O código de saída é 4 se o "
+                "log não puder ser aberto, e 0 nos demais casos: use 'trilha doctor' em scripts."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = status_options,

@@ -21,7 +21,7 @@ internal static class HandlerLevels
         new(
             Code,
             $"{NamesOf(handlers)} {cause}, so it must name its isolation level. {ReadCommittedAdvice(handlers)} "
-                + "If it needs nothing that was committed after its first statement, name IsolationLevel.RepeatableRead instead, which loses no update."
+                + "If it takes no lock, and needs nothing that was committed after its first statement, name IsolationLevel.RepeatableRead instead."
         );
 
     /// <summary>A refusal that naming REPEATABLE READ would not cure.</summary>
@@ -51,8 +51,9 @@ internal static class HandlerLevels
             if (sharing.DistinctBy(each => Of(each, module)).ToList() is [var first, var second, ..])
             {
                 throw new InvalidOperationException(
-                    $"{CallOf(first)} and {CallOf(second)} share a transaction, but name different isolation levels. "
-                        + "Give both the same isolationLevel. They can differ once one has moved to a destination of its own with HandleAt."
+                    $"{CallOf(first)} and {CallOf(second)} share a transaction, so they need the same isolationLevel. "
+                        + "At ReadCommitted, each must lock the rows that it reads and then updates, or updates are lost. "
+                        + $"To let them differ, move one with HandleAt and `movingFrom: \"{first.Destination}\"`, and add a migration."
                 );
             }
         }
