@@ -85,5 +85,9 @@ test('a typed message and its method send the statements of an enqueue and an in
     return { imports: [EventBusModule.forRoot({ store, eventLog: false }), OutboxModule.register(options)] };
   });
   assert.deepEqual(typed, untyped);
-  assert.equal(typed.length, 8); // two transactions, an enqueue and its check, the inbox and the effect
+  // The enqueue's check travels with COMMIT, below the ORM.
+  assert.deepEqual(
+    typed.map((statement) => /START|COMMIT|enqueue|inbox|effect/.exec(statement)?.[0] ?? statement),
+    ['START', 'enqueue', 'COMMIT', 'START', 'inbox', 'effect', 'COMMIT'],
+  );
 });
