@@ -216,14 +216,16 @@ static void write_places(const plan *p, size_t index, trilha_buffer *out) {
   if (item.place.size > 0) TRILHA_JSON_PUT_OBJECT(out, handler_members, &item, name);
 }
 
-/* The former names that this outbox has never had, and places. They tell a rollback from a rename without its line. */
+/* Former and retired names that this outbox never had, and places. They tell a rollback from an unnamed rename. */
 static void write_former(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "former");
   for (size_t i = 0; i < p->declaration->count; i++) {
     const trilha_declared *item = &p->declaration->items[i];
-    if ((item->role == TRILHA_ROLE_HANDLER || item->role == TRILHA_ROLE_LISTENER) && item->formerly.size > 0 &&
-        item->place.size > 0 && trilha_past_route_of(&p->history, item->type_pattern, item->formerly) == NULL)
-      TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->formerly);
+    const bool is_retired = item->role == TRILHA_ROLE_RETIRED && !trilha_declared_is_listener(item);
+    const trilha_text former = is_retired ? item->name : item->formerly;
+    if ((is_retired || item->role == TRILHA_ROLE_HANDLER || item->role == TRILHA_ROLE_LISTENER) && former.size > 0 &&
+        item->place.size > 0 && trilha_past_route_of(&p->history, item->type_pattern, former) == NULL)
+      TRILHA_JSON_PUT_OBJECT(out, handler_members, item, former);
     write_places(p, i, out);
   }
   trilha_json_close_array(out);

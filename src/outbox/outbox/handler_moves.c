@@ -287,8 +287,9 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
   if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) &&
       !trilha_move_has(move, item->lineage))
     move = NULL; /* another handler has left that destination */
-  const bool runs_beside = item->role == TRILHA_ROLE_HANDLER && count_known(m, type, item->name) > 0 &&
-                           trilha_route_is_installed(m->history, type, item->name) &&
+  const trilha_known_handler *known = known_as(m, item, item->name);
+  const bool runs_beside = item->role == TRILHA_ROLE_HANDLER && known != NULL && known->is_latest &&
+                           !known->is_retired && trilha_route_is_installed(m->history, type, item->name) &&
                            trilha_route_is_installed(m->history, type, former) &&
                            (move == NULL || trilha_move_step_named(move, item->name) == NULL);
   if (!runs_beside && move != NULL && trilha_move_step_named(move, former) != NULL) {
@@ -298,15 +299,14 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
     return own != NULL && own->number > from->number ? TRILHA_OK : add_step(m, move, item->name);
   }
   if (trilha_past_route_of(m->history, type, former) == NULL) return refuse_other_pattern(m, item, former);
-  const trilha_known_handler *known = known_as(m, item, item->name);
   const bool ran_here = is_alone(item) ? count_known(m, type, item->name) > 0 : known != NULL && known->is_latest;
   if (move == NULL && !ran_here)
     return is_later_than_its_line(m, item, former) ? TRILHA_OK : begin_move(m, item, former);
   if (item->role != TRILHA_ROLE_HANDLER || !trilha_route_is_installed(m->history, type, former)) return TRILHA_OK;
   return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                           "'%.*s' already gets %.*s beside '%.*s', so it cannot be that handler's new name. Choose an "
-                          "unused name, or retire '%.*s'. If both names are one handler, first discard the messages "
-                          "at '%.*s' that it has already handled, or they run twice",
+                          "unused name, or retire '%.*s'. If both names are one handler, let it skip at '%.*s' the "
+                          "messages that it has already got, or they run twice",
                           TRILHA_SHOWN(item->name), TRILHA_SHOWN(type), TRILHA_SHOWN(former), TRILHA_SHOWN(former),
                           TRILHA_SHOWN(former));
 }

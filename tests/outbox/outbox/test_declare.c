@@ -343,6 +343,17 @@ static void a_rename_together_with_its_method_is_refused(void **state) {
   end(&w);
 }
 
+static void an_outbox_that_is_newer_than_a_retirement_allows_its_rollback(void **state) {
+  world w = begin(state);
+  const trilha_declaration *newer = BUILD(ITEM(RETIRED, "a", "A.bill", ), ITEM(HANDLER, "b", "A.charge", ));
+  start(&w, "new", newer);
+  start(&w, "second", newer);
+  assert_true(routes_are(&w, "b"));
+  assert_true(runs_at(start(&w, "back", BUILD(ITEM(HANDLER, "a", "A.bill", ))).placements, "a"));
+  assert_true(routes_are(&w, "a b"));
+  end(&w);
+}
+
 static void a_name_that_runs_beside_a_renamed_handler_cannot_succeed_it(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
@@ -382,6 +393,7 @@ int main(void) {
       TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
       TEST(a_rename_is_refused_after_a_process_that_only_enqueued),
       TEST(a_rename_together_with_its_method_is_refused),
+      TEST(an_outbox_that_is_newer_than_a_retirement_allows_its_rollback),
       TEST(a_name_that_runs_beside_a_renamed_handler_cannot_succeed_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
